@@ -15,7 +15,7 @@ grow) script=soak_grow.py default=24 ;;
 changes) script=soak_changes.py default=10 ;;
 upgrade | careless)
     if [ "$1" = upgrade ]; then script=soak_upgrade.py default=5; else script=../cluster/soak_careless.py default=300; fi
-    RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-f701b920}")}
+    RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-8fd73e1c}")}
     export RINGFORT_OLD_BIN ;;
 sim | timing) ;;
 *) echo "usage: ./dev soak kill|freeze|plugins|grow|changes|upgrade|careless|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;

@@ -126,6 +126,15 @@ def test_shipped_plugins_of_abi_2_1(name, tmp_path):
     assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
 
 
+@pytest.mark.parametrize("name", ["conflict-lww", *(pytest.param(one, marks=pytest.mark.slow) for one in (
+    "compaction-time-window", "conflict-crdt", "conflict-json-merge", "placement-rack", "hook-changelog", "storage-lmdb", "storage-memory"))])
+def test_shipped_plugins_of_0_3(name, tmp_path):
+    """They have ABI 2.2, in which a conflict plugin may have `update`."""
+    done = subprocess.run([BIN / "ringfort", "plugin", "check", kept(f"2.2/{name}.so", tmp_path), "--cases", "3"], cwd=tmp_path,
+                          capture_output=True, text=True)
+    assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
+
+
 def test_a_kept_hook(tmp_path):
     """A hook that was built with the first io_plugin.h gets its changes."""
     done = subprocess.run([BIN / "ringfort", "plugin", "check", kept("hook-changelog.so", tmp_path), "--cases", "3"], cwd=tmp_path,

@@ -16,7 +16,7 @@ STEPS = 3
 def run(seed):
     """Returns the seed, the remedies that were needed, and what went wrong, or None."""
     old = os.environ.get("RINGFORT_OLD_BIN")
-    operator = RegionalOperator(seed) if seed % 5 == 0 else Operator(seed, pathlib.Path(old) if old else None)
+    operator = (RegionalOperator if seed % 5 == 0 else Operator)(seed, pathlib.Path(old) if old else None)
     try:
         with operator.site:
             operator.run(STEPS)

@@ -13,18 +13,22 @@ import time
 import pytest
 from harness.cluster import Cluster, until, user_files
 from harness.edge import crc32c, one_node, start_fails
+from harness.regions import catch_up, nodes_in
+from harness.transfer import run
 
 STORED = pathlib.Path(__file__).parents[1] / "stored"
 RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))
 EARLY = "6b3692d"
-CURRENT = "f701b920"  # today's build writes these formats, so its smoke tests cover them
+CURRENT = "8fd73e1c"  # today's build writes these formats, so its smoke tests cover them
+# The default tier opens the newest archive, and the only one that must be converted.
+MARKED = [pytest.param(one, marks={EARLY: pytest.mark.smoke, CURRENT: ()}.get(one, pytest.mark.slow)) for one in RELEASES]
 
 
 class Kept(Cluster):
     """A stopped cluster with the kept files. Only certificates, tokens, ports and the folder of the plugins are today's."""
 
-    def __init__(self, release):
-        super().__init__(start=False)
+    def __init__(self, release, **shape):
+        super().__init__(start=False, **shape)
         plugins = re.search(r'dir: "([^"]*)"', (self.nodes[0].dir / "ringfort.yaml").read_text())[1]
         with tarfile.open(STORED / f"{release}.tar.gz") as tar:
             tar.extractall(self.dir)
@@ -54,20 +58,38 @@ def assert_items(node, items, **params):
             assert found == expected, (table, key, answer.text)
 
 
+def assert_feed_goes_on(node, feed, items):
+    """A reader that has stored the lines of `feed` gets what has changed since their cursor, and no listing."""
+    (node.dir / "feed").write_text(feed)
+    later = run(node.cluster, "changes", "--prefix", "r", "--once", "--cursor-file", node.dir / "feed", urls=[node.url]).stdout
+    assert '"listing"' not in later and '"r0-5"' in feed and '"r0-5"' not in later, later
+    mirror = {line["key"]: line.get("value") for line in map(json.loads, (feed + later).splitlines()) if "key" in line}
+    assert {key: value for key, value in mirror.items() if value is not None} == \
+        {key: item["value"] for key, item in items.items() if item and key.startswith("r")}
+
+
+def assert_listing_goes_on(node, table, first, items):
+    rest = answered(lambda: node.request("GET", f"/api/v1/tables/{table}/items", params={"prefix": "bulk-", "limit": 1000, "cursor": first["cursor"]}))
+    assert sorted(item["key"] for item in first["items"] + rest.json()["items"]) == sorted(key for key in items if key.startswith("bulk-"))
+
+
 def contents(folder):
     return {path: path.is_file() and hashlib.sha256(path.read_bytes()).digest() for path in folder.rglob("*")}
 
 
 @pytest.mark.scenario
-@pytest.mark.parametrize("release", [pytest.param(one, marks=pytest.mark.slow if one.startswith("0.2.0") else [] if one == CURRENT else pytest.mark.smoke)
-                                     for one in RELEASES])
+@pytest.mark.parametrize("release", MARKED)
 def test_directories(release):
-    """All items with their versions; again after a merge of old and new files and a restart."""
+    """All items with their versions; again after a merge of old and new files and a restart. Cursors of feeds and listings go on."""
     with Kept(release) as cluster:
         n1, n2, n3 = cluster.nodes
         items = cluster.expected["items"]
         cluster.start_all()
         assert_items(n3, items)
+        if "feed" in cluster.expected:
+            assert_feed_goes_on(n2, cluster.expected["feed"], items["default"])
+            for table, page in cluster.expected["pages"].items():
+                assert_listing_goes_on(n3, table, page, items[table])
         assert [("event=upgraded" in node.log()) for node in cluster.nodes] == [release == EARLY] * 3
         snapshots = n1.request("GET", "/admin/v1/snapshots").json()["snapshots"]
         assert {one["table"]: one["state"] for one in snapshots} == dict.fromkeys(cluster.expected["in_snapshots"], "done")
@@ -91,6 +113,22 @@ def test_directories(release):
         cluster.restart()
         assert_items(n2, items)
         assert n1.log().count("event=upgrading") == (release == EARLY)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("regions/*.tar.gz")))
+def test_regions(release):
+    """The regions exchange what they wrote while their line was cut, and the cursor of each one goes on."""
+    with Kept(f"regions/{release}", nodes=2, regions=2) as cluster:
+        items, began = cluster.expected["items"], time.time()
+        cluster.start_all()
+        eu, us = nodes_in(cluster, "eu"), nodes_in(cluster, "us")
+        for nodes, other, feed in zip((eu, us), ("us", "eu"), cluster.expected["feeds"], strict=True):
+            for table in ("default", "counter"):
+                catch_up(nodes, table, other, began)
+            assert_items(nodes[1], items)
+            assert_feed_goes_on(nodes[1], feed, items["default"])
+        assert us[0].put("after", "v", table="home").status_code == 201 and eu[0].value("after", table="home", consistency="strong") == b"v"
 
 
 @pytest.mark.slow
@@ -125,7 +163,7 @@ def test_snapshots(release):
         assert answered(lambda: cluster.nodes[0].get("r1-5", consistency="strong")).status_code == 404
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", MARKED)
 def test_verify(release):
     """Sound files are called sound. The one block that make.py has damaged on n2 of 6b3692d is found."""
     with Kept(release) as cluster:

@@ -38,6 +38,7 @@ def release_of(programs):
 if release_of(OLD) != "0.1.0":
     TABLES["carts"] += "\nstorage: {plugin: storage-lmdb}\nkey_groups: {delimiter: t}"
     TABLES["counts"] += "\nstorage: {plugin: storage-memory}"
+HAS_FEED = release_of(OLD) not in ("0.1.0", "0.2.0")  # and updates
 
 
 def releases(node):
@@ -202,8 +203,8 @@ def check_backup(cluster, node):
 
 
 def check_updates_and_changes(cluster, node):
-    """Nodes of the old release are replicas of an update. The feed names one of them, until there is none."""
-    old, key = [one for one in cluster.nodes if one.name not in cluster.upgraded], f"updated-{node.name}"
+    """Nodes of a release without updates are replicas of one. The feed names one of them, until there is none."""
+    old, key = [one for one in cluster.nodes if one.name not in cluster.upgraded and not HAS_FEED], f"updated-{node.name}"
     once = [{"op": "absent", "path": ""}, {"op": "incr", "path": "", "value": 7}]
     until(lambda: patch(node, key, *once).status_code in (200, 409), "the update has an outcome")
     assert all(until(lambda one=one: one.get(key, consistency="strong"), f"{one.name} reads it").json()["value"] == "Nw==" for one in cluster.nodes)
@@ -213,7 +214,19 @@ def check_updates_and_changes(cluster, node):
     assert any(f"the log of {one.name}: " in done.stderr for one in old) if old else '"value":"Nw=="' in done.stdout, done.stderr
 
 
+def follow(cluster, node, programs):
+    """The next lines of one feed, which the command lines of both releases read in turn."""
+    cursor = cluster.dir / "cursor"
+    done = subprocess.run([programs / "ringfort", "changes", "--once", "--prefix", "updated-", "--cursor-file", cursor],
+                          env=environment(cluster, [node.url]), text=True, capture_output=True, check=False)
+    assert done.returncode == 0, done.stderr
+    cursor.write_text(done.stdout)
+    return done.stdout
+
+
 def roll(cluster, rng, loads, token):
+    if HAS_FEED:
+        follow(cluster, cluster.nodes[0], OLD)
     for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
         cluster.upgrade(node)
         restart(cluster, node, (Node.stop, Node.kill)[turn % 2], loads)
@@ -226,6 +239,9 @@ def roll(cluster, rng, loads, token):
         check_listing(cluster)
         check_backup(cluster, node)
         check_updates_and_changes(cluster, node)
+        if HAS_FEED:
+            lines = follow(cluster, (node, other)[turn % 2], (BIN, OLD)[turn % 2])
+            assert f'"updated-{node.name}"' in lines and '"listing"' not in lines, lines
         for one in (node, other):
             compare(one)
             check_resting(one, token)

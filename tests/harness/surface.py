@@ -127,6 +127,19 @@ def clients(source):
             yield from (f"js declares {name}.{member} with {option}" for option in re.findall(r"(\w+)\?:", rest + named))
 
 
+def go_client(source):
+    """The exported names, with the types of fields."""
+    for path in source.glob("clients/go/*.go"):
+        text = "" if path.name.endswith("_test.go") else path.read_text()
+        for kind, name in re.findall(r"(?m)^func (?:\(\w+ \*?([A-Z]\w*)\) )?([A-Z]\w*)", text):
+            yield f"go {kind}.{name}" if kind else f"go {name}"
+        yield from (f"go {name}" for name in re.findall(r"(?m)^(?:type|var|const) ([A-Z]\w*)", text))
+        for body in re.findall(r"(?ms)^(?:var|const) \($(.*?)^\)", text):
+            yield from (f"go {name}" for name in re.findall(r"(?m)^\t([A-Z]\w*)", body))
+        for kind, body in re.findall(r"(?ms)^type ([A-Z]\w*) struct \{$(.*?)^\}", text):
+            yield from (f"go {kind}.{name} {type_}" for name, type_ in re.findall(r"(?m)^\t([A-Z]\w*) +([^\s(]+)", body))
+
+
 def answers(programs, release):
     """Makes the calls of this release and of those before it, on three nodes."""
     with Cluster(programs=programs) as cluster:
@@ -140,7 +153,8 @@ def answers(programs, release):
 
 
 def surface(programs, source, release=None):
-    return {*commands(programs), *settings(programs), *plugins(programs), *routes(programs), *clients(source), *answers(programs, release)}
+    return {*commands(programs), *settings(programs), *plugins(programs), *routes(programs), *clients(source), *go_client(source),
+            *answers(programs, release)}
 
 
 def missing(recorded, today):

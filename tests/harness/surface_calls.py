@@ -3,8 +3,9 @@ import json
 import os
 import re
 import subprocess
+import time
 
-from harness.cluster import until
+from harness.cluster import Cluster, until
 
 ITEM, ADMIN = "/api/v1/item", "/admin/v1"
 KINDS = {str: "string", int: "number", float: "number", bool: "boolean", list: "array", dict: "object"}
@@ -226,4 +227,46 @@ def calls_of_f701b920(probe):
         probe.run(f"{line} -o json")
 
 
-RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2, "f701b920": calls_of_f701b920}
+def regions_of_8fd73e1c(probe):
+    local = 'version: 1\ntable: near\nreplication: {regions: {eu: 2, us: 2}, quorum: local}\n'
+    probe.ask(f"PUT {ADMIN}/tables/near", local)
+    probe.ask("PUT /api/v1/tables/near/items/k", "v", {"If-None-Match": "*"})
+    until(lambda: "ringfort_region_lag_seconds{" in probe.node.request("GET", "/metrics").text, "n1 knows its lag")
+    until(lambda: all(one["lags"] for one in probe.node.request("GET", f"{ADMIN}/plan").json()["regions"]), "all regions have told their lag")
+    for request in (f"GET {ADMIN}/status", f"GET {ADMIN}/plan", f"GET {ADMIN}/nodes", f"GET {ADMIN}/tables/near", "GET /api/v1/ring?table=near",
+                    f"GET {ADMIN}/ring/locate?table=near&key=k", f"DELETE {ADMIN}/regions/us"):
+        probe.ask(request, label="in regions")
+    for line in ("cluster status --url URL", "cluster remove --region us --yes", "dev env --region us", "dev env --region absent",
+                 "init far a=127.0.0.1@eu/r1 b=127.0.0.2@us/r1 c=127.0.0.3@za/r1 --quorum global"):
+        probe.run(f"{line} -o json")
+    probe.metrics()
+    for line in ("dev cut us", "dev cut absent", "dev heal"):
+        probe.run(line)
+
+
+def calls_of_8fd73e1c(probe):
+    mug = "/api/v1/tables/default/items/mug"
+    probe.ask(f"PUT {mug}", '{"stock":1}', {"Idempotency-Key": "stamped", "Ringfort-Stamp": str(time.time_ns() // 1000)})
+    probe.ask(f"PUT {mug}", "v", {"Idempotency-Key": "old", "Ringfort-Stamp": "1000000"}, label="too old")
+    for label in ("in stock", "sold out"):
+        probe.ask(f"PATCH {mug}", '[{"op":"incr","path":"/stock","value":-1,"min":0}]', label=label)
+    probe.ask(f"PATCH {ITEM}?key=mug&return=none&ttl=1000")
+    probe.ask(f"PATCH {mug}", "[]", {"If-None-Match": "*"})
+    until(lambda: probe.node.request("GET", "/api/v1/tables/default/log?member=n2&prefix=mug").json()["changes"], "n2 has logged the key")
+    for query in ("member=n2&prefix=mug&newer_than=1", "position=end", "position=wrong", "member=absent"):
+        probe.ask(f"GET /api/v1/tables/default/log?{query}")
+    (probe.cluster.dir / "feed").write_text(probe.run("changes --prefix mug --once"))
+    for line in ("incr mug --path /stock --by 2", "incr mug --path /stock --by -9 --min 0", "patch mug [] --return none", "touch mug --ttl 1h",
+                 "incr mug-count", "ls --prefix mug --count", "del --prefix mug- --yes", "backup create --to chosen --table default",
+                 "backup prune --from chosen --keep-last 1"):
+        probe.run(f"{line} -o json")
+    probe.run("import --save-cursor cursor", probe.run("changes --prefix mug --cursor-file feed --once"))
+    probe.run("import --key-field id", '[{"id":"row","size":1}]')
+    probe.run("export --prefix row --readable")
+    with Cluster(nodes=2, regions=2, programs=probe.cluster.programs) as cluster:
+        far = Probe(cluster)
+        regions_of_8fd73e1c(far)
+        probe.lines |= far.lines
+
+
+RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2, "f701b920": calls_of_f701b920, "8fd73e1c": calls_of_8fd73e1c}

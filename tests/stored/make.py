@@ -2,7 +2,7 @@
 """Makes the kept data of a release: make.py RELEASE BIN, where BIN is the folder with the programs of that release.
 
 Three nodes get rows, snapshots, hints and more rows, and are killed. RELEASE.tar.gz then has their data directories, their
-configuration, and expected.json with what they answered."""
+configuration, and expected.json with what they answered. From 0.3.0 on, regions/RELEASE.tar.gz has the same of two regions."""
 import base64
 import json
 import os
@@ -52,6 +52,8 @@ def until(condition):
 
 
 class Maker:
+    nodes = NODES
+
     def __init__(self, programs, folder, release):
         self.programs, self.dir, self.early = programs, folder, release == "6b3692d"
         self.scrubs = release not in ("6b3692d", "6b49e7c2")
@@ -60,13 +62,14 @@ class Maker:
         self.files = FILES | ({} if self.early else LATER_FILES) | (SECTIONED_FILES if self.sectioned else {})
         self.files |= ENGINE_FILES | GROUPED_FILES if self.sectioned and release != "0.2.0-sst7" else {}
         self.in_memory = self.scrubs and not release.startswith("0.2.0")
+        self.has_feed = self.in_memory and release != "f701b920"  # and updates, stamped writes and regions
         self.session = requests.Session()
         self.session.trust_env = False
 
-    def cli(self, *words):
+    def cli(self, *words, node=0):
         env = {**os.environ, "RINGFORT_DEV_DIR": str(self.dir)}
         if words[0] != "dev":
-            words += ("--url", f"https://127.0.0.1:{PORT}", "--ca", self.dir / "ca.crt", "--token-file", self.dir / "token")
+            words += ("--url", f"https://127.0.0.1:{PORT + 2 * node}", "--ca", self.dir / "ca.crt", "--token-file", self.dir / "token")
         return subprocess.run([self.programs / "ringfort", *words], env=env, check=True, capture_output=True, text=True).stdout
 
     def call(self, node, method, path, **more):
@@ -75,10 +78,13 @@ class Maker:
     def metric(self, node, name):
         return sum(float(line.split()[-1]) for line in self.call(node, "GET", "/metrics").text.splitlines() if line.startswith(name))
 
-    def start(self):
-        self.cli("dev", "up", "--port", str(PORT), "--threads", "2")
+    def up(self, *options):
+        self.cli("dev", "up", "--port", str(PORT), "--threads", "2", *options)
         self.session.verify = str(self.dir / "ca.crt")
         self.session.headers["Authorization"] = "Bearer " + (self.dir / "token").read_text().strip()
+
+    def start(self):
+        self.up()
         (self.dir / "secret").write_text("the hash secret of the kept test data")
         (self.dir / "secret").chmod(0o600)
         for table, text in self.files.items():
@@ -89,7 +95,7 @@ class Maker:
             config = self.dir / name / "ringfort.yaml"
             text = config.read_text().replace("cluster: {", "cluster: {hash_secret_file: ../secret, ")
             text = text if self.early else text.replace("plugins: {", "plugins: {allow_io: true, ")
-            config.write_text(re.sub(r"(?m)^storage:.*\n", "", text) + "storage: {partitions: 2}\n")
+            config.write_text(re.sub(r"(?m)^storage:.*\n", "", text) + f"storage: {{{'change_log: 256MiB, ' * self.has_feed}partitions: 2}}\n")
         env = {**os.environ, "RINGFORT_DEV_DIR": str(self.dir)}
         for start in [subprocess.Popen([self.programs / "ringfort", "dev", "start", name], env=env) for name in NODES]:
             assert start.wait() == 0
@@ -103,8 +109,8 @@ class Maker:
         if headers is not None and "Idempotency-Key" in headers:
             self.keyed.append({"headers": headers, "body": body, "version": answer.json()["version"]})
 
-    def delete(self, table, key):
-        assert self.call(0, "DELETE", "/api/v1/item", params={"table": table, "key": key}).status_code == 200
+    def delete(self, table, key, node=0):
+        assert self.call(node, "DELETE", "/api/v1/item", params={"table": table, "key": key}).status_code == 200
 
     def write_round(self, number):
         """New keys, and overwrites and deletes of those of the round before."""
@@ -126,7 +132,23 @@ class Maker:
             self.put("carts", "growing", f"round {number}")
             for table, changes in CHANGES.items():
                 self.put(table, "k", changes[number], node=number)
+        if self.has_feed:
+            self.stamp(f"r{number}-stamped")
+            self.cli("incr", "r-updated")
+            self.keys["default"].add("r-updated")
         time.sleep(1.5)
+
+    def stamp(self, key):
+        headers = {"Idempotency-Key": key, "Ringfort-Stamp": str(time.time_ns() // 1000)}
+        assert self.call(0, "PUT", f"/api/v1/tables/default/items/{key}", data="stamped", headers=headers).status_code == 201
+        self.keys["default"].add(key)
+
+    def follow(self, node=0):
+        """The first lines of the feed of the keys that begin with r, up to a cursor."""
+        return self.cli("changes", "--prefix", "r", "--once", node=node)
+
+    def first_page(self, table):
+        return self.call(0, "GET", f"/api/v1/tables/{table}/items", params={"prefix": "bulk-", "limit": 7}).json()
 
     def read_all(self, node=0):
         items = {}
@@ -139,7 +161,7 @@ class Maker:
         return items
 
     def on_all(self, path, **more):
-        for node in range(3):
+        for node in range(len(self.nodes)):
             assert self.call(node, "POST", f"/admin/v1/{path}?wait=true", **more).status_code == 200
 
     def define(self):
@@ -162,6 +184,13 @@ class Maker:
         files[0].write_bytes(data)
         self.cli("dev", "start", "n2")
         until(lambda: self.read_all(1) and self.metric(1, "ringfort_healed_keys_total") > 0)
+
+    def retire_segments(self):
+        """A start begins new segments of the log. The cursor then leads into segments that only the change log has."""
+        for name in NODES[1:]:
+            self.cli("dev", "stop", name)
+            self.cli("dev", "start", name)
+            until(lambda name=name: list((self.dir / name).glob("data/changes/*.wal")))
 
     def scrub(self):
         """One pass on n1, so that its manifests have the place of the scrub."""
@@ -196,10 +225,14 @@ class Maker:
         for table in self.keys:
             self.on_all("snapshots", json={"table": table, "name": f"{table}-kept"})
         expected["in_snapshots"] = self.read_all()
+        if self.has_feed:
+            expected |= {"feed": self.follow(), "pages": {table: self.first_page(table) for table in ("default", "groups")}}
         self.write_round(1)
         self.on_all("flush")
         if self.early:
             self.damage()
+        if self.has_feed:
+            self.retire_segments()
         if self.scrubs:
             self.scrub()
         if self.in_memory:
@@ -218,27 +251,71 @@ class Maker:
         return expected | {"keyed": self.keyed, "made_at_ms": int(time.time() * 1000), "port": PORT}
 
 
+class RegionsMaker(Maker):
+    """n1 and n2 are in eu, n3 and n4 in us. They are killed while the line is cut, so each region has writes that the other one lacks."""
+    nodes = [*NODES, "n4"]
+
+    def make(self):
+        self.up("--regions", "2", "--nodes", "2", "--set", "storage.partitions=2", "--set", "cluster.dead_after=20s")
+        for table, (quorum, text) in {"home": ("eu", ""), "global": ("global", ""), "counter": ("local", ONLINE["counter"])}.items():
+            text += f"replication: {{regions: {{eu: 2, us: 2}}, quorum: {quorum}}}\n"
+            assert self.call(0, "PUT", f"/admin/v1/tables/{table}", data=f"version: 1\ntable: {table}\n{text}").status_code == 200
+        for table in ("default", "home", "global"):
+            for i in range(12):
+                self.put(table, f"r0-{i}", f"{table} {i}", node=i % 4)
+        self.put("counter", "k", "1")
+        until(lambda: self.read_all(0) == self.read_all(2))
+        items, feeds = self.read_all(), [self.follow(node) for node in (0, 2)]
+        self.on_all("flush")
+        self.cli("dev", "cut", "us")
+        for node, region in ((0, "eu"), (2, "us")):
+            self.keys = {"default": {f"r0-{node}"}}
+            self.delete("default", f"r0-{node}", node=node)
+            self.put("default", f"r1-{region}", "during the cut", node=node)
+            self.put("default", "r1-both", region, node=node)  # the later write wins
+            if region == "eu":
+                self.put("home", "r1-eu", "during the cut")
+            for table, found in self.read_all(node).items():
+                items[table] |= found
+            self.put("counter", "k", str(10 + node), node=node)
+        items["counter"]["k"] = {"value": base64.b64encode(b"23").decode()}
+        assert self.call(0, "GET", "/api/v1/item", params={"key": "r1-us", "consistency": "strong"}).status_code == 404
+        time.sleep(1.5)
+        for name in self.nodes:
+            self.cli("dev", "kill", name)
+        self.cli("dev", "heal")  # it only changes their files now
+        return {"items": items, "feeds": feeds, "port": PORT}
+
+
 def anonymous(info):
     info.uid = info.gid = 0
     info.uname = info.gname = ""
     return None if info.name.endswith(("/spare", "/admin.sock")) else info
 
 
-def main():
-    release, programs = sys.argv[1], pathlib.Path(sys.argv[2])
+def keep(kind, programs, release, archive):
+    """Returns the maker."""
     with tempfile.TemporaryDirectory() as temporary:
         folder = pathlib.Path(temporary) / "cluster"
-        maker = Maker(programs, folder, release)
+        maker = kind(programs, folder, release)
         try:
             (folder.parent / "expected.json").write_text(json.dumps(maker.make(), indent=0))
         finally:
             maker.cli("dev", "down", "--keep")
-        with tarfile.open(pathlib.Path(__file__).with_name(f"{release}.tar.gz"), "w:gz") as tar:
+        with tarfile.open(archive, "w:gz") as tar:
             tar.add(folder.parent / "expected.json", "expected.json", filter=anonymous)
             for config in folder.glob("n*/ringfort.yaml"):
                 config.write_text(re.sub(r'dir: "[^"]*plugins"', 'dir: "PLUGINS"', config.read_text()))
-            for path in ["secret", "tables.d", *(f"{name}/{part}" for name in NODES for part in ("ringfort.yaml", "data"))]:
-                tar.add(folder / path, path, filter=anonymous)
+            for path in ["secret", "tables.d", *(f"{name}/{part}" for name in maker.nodes for part in ("ringfort.yaml", "data"))]:
+                if (folder / path).exists():
+                    tar.add(folder / path, path, filter=anonymous)
+    return maker
+
+
+def main():
+    release, programs, here = sys.argv[1], pathlib.Path(sys.argv[2]), pathlib.Path(__file__).parent
+    if keep(Maker, programs, release, here / f"{release}.tar.gz").has_feed:
+        keep(RegionsMaker, programs, release, here / f"regions/{release}.tar.gz")
 
 
 if __name__ == "__main__":

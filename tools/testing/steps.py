@@ -117,9 +117,10 @@ ADDED_BY_RELEASE = {
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
-    "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade")],
+    "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"), soak("upgrade-0.3", "upgrade")],
     "seeds": [soak("seeds", "sim 300")],
-    "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 16")],
+    "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 12", old="f701b920"),
+                 soak("careless-0.3", "careless 16")],
     # Short rounds of the other campaigns, so that their scripts keep working.
     "campaigns": [soak("kills", "kill 20"), soak("freezes", "freeze 10"), soak("bad-plugins", "plugins 200"), soak("growth", "grow 6"),
                   soak("changes", "changes 1")],
