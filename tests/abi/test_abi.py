@@ -1,6 +1,7 @@
 """The plugin header compiles alone as C11 and C++17, and its binary layout does not change: C4, C5, C10."""
 import pathlib
 import platform
+import re
 import shutil
 import subprocess
 
@@ -80,6 +81,24 @@ def test_symbols_of_plugins_and_server():
     assert not [name for name in symbols(BIN / "ringfortd", "--defined-only") if name.startswith("rf_")]
     all_names = subprocess.run(["nm", BIN / "ringfortd"], check=True, capture_output=True, text=True).stdout.split()
     assert "main" in all_names and "ringfort_plugin" not in all_names
+
+
+def versions_of(path, which):
+    """{name: the oldest version of glibc that has it} of a file's dynamic symbols, without the weak ones that it imports."""
+    text = subprocess.run(["nm", "-D", which, path], check=True, capture_output=True, text=True).stdout
+    found = re.findall(r" [^w] (\w+)@@?GLIBC_2\.(\d+)", text)
+    return {name: minor for minor, name in sorted(((int(minor), name) for name, minor in found), reverse=True)}
+
+
+def test_glibc_2_34_has_all_that_is_used():
+    """Programs and plugins import nothing that came later. Later headers choose __isoc23_strtol and the like by themselves."""
+    known = {}
+    for name in ("libc.so.6", "libm.so.6"):
+        known |= versions_of(subprocess.check_output(["gcc", f"-print-file-name={name}"], text=True).strip(), "--defined-only")
+    for path in (*BIN.glob("ringfort*"), *(BIN.parent / "lib/ringfort/plugins").glob("*.so")):
+        used = versions_of(path, "--undefined-only")
+        assert not [name for name in used if known.get(name, used[name]) > 34 and not name.startswith("__isoc23_")], path
+    assert "posix_spawn" in versions_of(BIN / "ringfort", "--undefined-only")
 
 
 def check(plugin, *words):

@@ -7,6 +7,7 @@ import subprocess
 import threading
 
 import pytest
+from harness.clients import answering
 from harness.cluster import BIN, Node
 from harness.edge import make_cert, one_node
 from harness.transfer import environment, exported, lines, run
@@ -117,3 +118,11 @@ def test_no_success_without_a_whole_answer(site, frame):
             assert "incomplete, or not that of a node" in run(site, *words, urls=[url], code=69).stderr
         done = run(site, "export", urls=[url, site.nodes[0].url])
     assert "incomplete" in done.stderr and len(done.stdout.splitlines()) == len(VALUES)
+
+
+def test_libcurl_repeats_no_request(site, tmp_path):
+    """libcurl would send a request again when its kept connection ends without an answer. Only the command may, and it takes the next node."""
+    refusal = {"code": "RF-RATE-LIMITED", "detail": "refused"}
+    with answering(site, tmp_path, [(429, {"Retry-After": "1"}, refusal), None, (403, {}, refusal)]) as (urls, asked):
+        run(site, "import", stdin=lines({"k": "v"}), urls=urls, code=1)
+    assert asked[0][0] == asked[1][0] != asked[2][0]
