@@ -7,6 +7,7 @@ import socket
 import socketserver
 import ssl
 import threading
+import time
 
 import pytest
 import trio
@@ -200,6 +201,28 @@ def test_a_silent_address_of_a_name_is_overtaken(connect, monkeypatch):
         with (concurrent.futures.ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.2", port), backlog=0),
               socket.create_connection(("127.0.0.2", port))):
             assert pool.submit(call, "get", "a").result(60).value == b"1"  # the kernel would give the first address up after two minutes
+
+
+def test_a_broken_write_spoils_no_other_connection(shared, tmp_path, connect):
+    """One server closes its connection while a large body is being sent. The other one answers late, so that the client waits in a read."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(*make_cert(shared.dir, "ringfort://dev/role/site", tmp_path / "site"))
+
+    def answer_once(plain):
+        with context.wrap_socket(plain, server_side=True) as secured:
+            for answer in (OK, b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"):
+                secured.recv(4096)
+                secured.sendall(answer)
+        return socket.socket()
+
+    with (serving(lambda _: time.sleep(0.05) or OK, lambda plain: context.wrap_socket(plain, server_side=True)) as late,
+          serving(None, answer_once) as closing):
+        kept, other = (connect(**options(shared, urls=server.url, tries=1)) for server in (late, closing))
+        for call in (kept, other):  # the first read of a connection would clear the error
+            call("get", "a")
+        with pytest.raises(ringfort.Error):
+            other("put", "a", bytes(20 << 20))
+        assert kept("get", "a").value == b"1"
 
 
 def test_a_handshake_waits_while_others_complete(shared, tmp_path, connect, monkeypatch):

@@ -11,6 +11,7 @@ import re
 import select
 import signal
 import socket
+import ssl
 import struct
 import subprocess
 import threading
@@ -74,6 +75,12 @@ def has_change_log(programs):
     return programs == BIN or "change_log" in subprocess.run([programs / "ringfort", "config", "defaults"], text=True, capture_output=True).stdout
 
 
+def clear_tls_errors(spare=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)):
+    """Python 3.13 raises the error of a failed write again when the thread next reads from another connection. This call makes it forget."""
+    with contextlib.suppress(ssl.SSLError):
+        spare.set_ciphers("none")
+
+
 def sst_field(path, at):
     """Reads a number of 8 bytes from a table file's footer (src/format/doc/sstable.md)."""
     return struct.unpack_from("<Q", path.read_bytes()[-200:], at)[0]
@@ -115,6 +122,7 @@ class Node:
 
     def request(self, method, path, **kwargs):
         kwargs.setdefault("timeout", 30)
+        clear_tls_errors()
         return self.session.request(method, self.url + path, **kwargs)
 
     def put(self, key, value, **members):

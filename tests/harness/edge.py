@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import time
 
-from harness.cluster import BIN, Cluster, until
+from harness.cluster import BIN, Cluster, clear_tls_errors, until
 
 
 def has_ipv6():
@@ -70,6 +70,7 @@ class Raw:
         return self
 
     def more(self):
+        clear_tls_errors()
         try:
             data = self.socket.recv(65536)
         except (ConnectionError, ssl.SSLError):

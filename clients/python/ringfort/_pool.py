@@ -23,6 +23,14 @@ IDLE_S = 5.0  # Nodes and proxies close idle connections later. A write that cro
 CONNECT_S = 3.0  # without any new connection to a node, after which those that are being opened are given up
 CONNECT_CHECKS = 6  # in that time
 STAGGER_S = 0.25  # of silence at one address of a name, before the next one is tried beside it (RFC 8305)
+_SPARE_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+
+def clear_tls_errors() -> None:
+    """Python 3.13 leaves the error of a failed write in OpenSSL's queue, and raises it again when the thread next reads from any
+    other connection. It empties the queue after a wrong list of ciphers, and has no function for that alone."""
+    with contextlib.suppress(ssl.SSLError):
+        _SPARE_TLS.set_ciphers("none")
 
 
 def _is_quiet(descriptor: int) -> bool:
@@ -83,6 +91,7 @@ class SocketConnection:
     def close(self) -> None:
         """Sends nothing, so it does no harm to a parent process that has the same connection."""
         self._socket.close()
+        clear_tls_errors()  # a failed read writes an alert
 
 
 class _Connection(SocketConnection):
@@ -98,8 +107,10 @@ class _Connection(SocketConnection):
     def exchange(self, request: bytes, timeout: float) -> Response:
         if self._socket.gettimeout() != timeout:
             self._socket.settimeout(timeout)
-        with contextlib.suppress(ConnectionError, ssl.SSLError):  # a node that refuses a large body answers and closes before its end
+        try:
             self._socket.sendall(request)
+        except (ConnectionError, ssl.SSLError):  # a node that refuses a large body answers and closes before its end
+            clear_tls_errors()
         while (response := self.reader.feed(self._socket.recv(65536))) is None:
             pass
         return response

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import trio
 
 from ._http import ConnectError, Response, TransportError, origin
-from ._pool import BasePool, SocketConnection
+from ._pool import BasePool, SocketConnection, clear_tls_errors
 
 T = TypeVar("T")
 
@@ -38,9 +38,11 @@ class _Connection(SocketConnection):
     async def exchange(self, request: bytes, timeout: float) -> Response:
         with trio.move_on_after(timeout) as silence:
             rest = memoryview(request)
-            with contextlib.suppress(ConnectionError, ssl.SSLError):  # a node that refuses a large body answers and closes before its end
+            try:
                 while rest:
                     rest = rest[await self._when_ready(self._socket.send, rest, writes=True):]
+            except (ConnectionError, ssl.SSLError):  # a node that refuses a large body answers and closes before its end
+                clear_tls_errors()
             while (response := self.reader.feed(await self._when_ready(self._socket.recv, 65536))) is None:
                 silence.deadline = trio.current_time() + timeout
             return response
