@@ -99,10 +99,11 @@ def test_a_value_that_would_not_fit_is_refused(node):
 def test_writers_cannot_drive_a_node_over_its_limit(node, size, connections):
     """The limit is only told, not enforced, so the peak shows whether the system would have killed the node."""
     folder = node.cluster.dir
+    node.configure({"limits.header_timeout": "10m", "limits.idle_timeout": "10m"})  # the load begins when its last connection is made
     with running(node, limited(node, "v2", 128 * MIB)):
         load = node.cluster.cli("bench", "--url", node.url, "--ca", folder / "ca.crt", "--token-file", folder / "token", "--mix", "0:100", "-o", "json",
                                 "--value-bytes", str(size), "--connections", str(connections), "--requests", str(400_000_000 // size), check=False)
-        assert SANITIZED or (node.memory("VmHWM") < 128 * MIB and json.loads(load.stdout)["ops_per_s"] > 0)
+        assert SANITIZED or (node.memory("VmHWM") < 128 * MIB and json.loads(load.stdout).get("ops_per_s", 0) > 0), load.stdout + load.stderr
         until(lambda: node.put("k", "later").ok, "it takes writes again")
 
 
