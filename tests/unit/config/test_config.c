@@ -388,6 +388,7 @@ static void ports_are_apart(void **state)
     assert_problem(":4:39: error: listen.peer: clients and peers need ports of their own");
     assert_int_equal(RF_CONFIG_INVALID, listen_on("0.0.0.0:1", "127.0.0.1:1"));
     assert_int_equal(RF_CONFIG_INVALID, listen_on("127.0.0.1:1", "[::]:1"));
+    assert_int_equal(RF_CONFIG_INVALID, listen_on("*:1", "[::1]:1"));
     assert_int_equal(RF_OK, listen_on("127.0.0.1:1", "127.0.0.2:1"));
     assert_int_equal(RF_OK, listen_on("127.0.0.1:1", "127.0.0.1:11"));
 }
@@ -402,6 +403,10 @@ static void told_addresses(void **state)
     assert_string_equal("127.0.0.2:7443", node->advertise.client);
     assert_int_equal(RF_CONFIG_INVALID, listen_on("127.0.0.1:2", "0.0.0.0:1"));
     assert_problem(":4:39: error: listen.peer: the other nodes cannot dial that");
+    assert_int_equal(RF_CONFIG_INVALID, listen_on("127.0.0.1:2", "*:1"));
+    assert_problem("listen.peer: the other nodes cannot dial that");
+    assert_int_equal(RF_CONFIG_INVALID, listen_on("127.0.0.1:2", "fd00::1:7444"));
+    assert_problem("IPv6 needs brackets");
 }
 
 /* ---- Tokens ------------------------------------------------------------------------------- */
