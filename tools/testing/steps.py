@@ -77,7 +77,7 @@ CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells",
                  "openapi-typescript")
 CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
 FAULTY_PLUGINS = "bad_plugins quarantine"
-KUBERNETES = "tests/packages/test_kubernetes.py"
+KUBERNETES, AARCH64 = "tests/packages/test_kubernetes.py", "tests/packages/test_aarch64.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
 UNIT = unit("unit", "dev")
@@ -112,10 +112,12 @@ ADDED_BY_RELEASE = {
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
     "tsan": in_parts(4, "tsan", ("cluster",), WITHOUT_TOOLS, "tsan", TSAN_LEAVES_OUT, (), TSAN_WORKERS),
-    "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} --ignore {KUBERNETES} tests/packages", ("pip", "npm")),
+    "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} --ignore {KUBERNETES} --ignore {AARCH64} tests/packages",
+                           ("pip", "npm")),
                  installed("containers", CONTAINERS, ("helm", "docker-compose")),
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
+    "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
     "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"), soak("upgrade-0.3", "upgrade")],
     "seeds": [soak("seeds", "sim 300")],
