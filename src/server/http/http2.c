@@ -18,7 +18,6 @@
 #define FIELDS_MAX                                                                                 \
     (64u *                                                                                         \
      1024) /* bytes of a head, above which the connection ends; above 16 KiB the request is refused */
-#define CONTINUATIONS_MAX 8u /* frames of one head, after its first */
 /* Bytes of a refused body. Some clients do not see the answer before they have sent their request, or fail when it is reset. */
 #define SKIP_MAX (32u * 1024 * 1024)
 /* What a client may waste: frames that carry no request cost 1, a request that it cancels 100, and each answer gives
@@ -32,7 +31,6 @@ struct rf_http2_session {
     struct rf_buf    head;                 /* the same as text of HTTP/1.1 */
     struct rf_pace   pace;                 /* at which the client takes answers */
     uint32_t         credit, credit_max;
-    uint32_t         n_continuations; /* of the last head */
     bool             busy;   /* the library or a loop over exchanges runs: nothing is sent */
     bool             drains; /* further requests are refused */
     bool             over;   /* the client knows that the connection ends */
@@ -261,12 +259,9 @@ static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head
     bool                 last = (head->flags & NGHTTP2_FLAG_END_STREAM) != 0;
     (void)session;
     switch (head->type) {
-    case NGHTTP2_CONTINUATION: /* nghttp2 has this limit itself only since 1.61 (CVE-2024-28182) */
-        return ++http->http2->n_continuations > CONTINUATIONS_MAX ? NGHTTP2_ERR_CALLBACK_FAILURE
-                                                                  : 0;
+    case NGHTTP2_CONTINUATION:
+        return 0;
     case NGHTTP2_HEADERS:
-        http->http2->n_continuations = 0;
-        break;
     case NGHTTP2_WINDOW_UPDATE:
         break;
     case NGHTTP2_DATA:
