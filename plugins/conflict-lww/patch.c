@@ -240,7 +240,7 @@ static int32_t read_item(struct document *document, struct rf_bytes value)
     if (document->root == NULL) {
         rf_json_refuse(&json, document->error, "the item's value is not JSON");
     }
-    return document->root == NULL ? RF_REFUSED : RF_OK;
+    return document->root == NULL ? (int32_t)RF_REFUSED : RF_OK;
 }
 
 int32_t patch_item(const struct rf_conflict_in *in, struct rf_conflict_out *out)

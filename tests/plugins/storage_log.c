@@ -65,7 +65,8 @@ static int error_of(long result)
 
 static int32_t report(int rc, struct rf_error *error)
 {
-    return rc == 0 ? RF_OK : rf_fail(error, rc == ENOSPC ? RF_NO_SPACE : RF_FAILED, strerror(rc));
+    return rc == 0 ? RF_OK
+                   : rf_fail(error, rc == ENOSPC ? (int32_t)RF_NO_SPACE : RF_FAILED, strerror(rc));
 }
 
 /* ---- Records and the array ---- */

@@ -364,7 +364,7 @@ static int32_t place_last(const struct rf_placement_in *in, struct rf_placement_
             out->replicas[p * in->copies + i] = (uint16_t)(in->n_nodes - 1 - i);
         }
     }
-    return weights == in->n_positions ? RF_OK : RF_FAILED;
+    return weights == in->n_positions ? RF_OK : (int32_t)RF_FAILED;
 }
 
 /* A placement plugin gets the whole ring: nodes in the order of their names, with racks and weights, but no member

@@ -984,7 +984,7 @@ static int32_t wrong_pick(const struct rf_compaction_in *in, struct rf_compactio
     out->inputs[0] = kind == 0 ? in->n_runs : 0;
     out->inputs[1] = 0;
     out->n_inputs = kind == 2 ? in->n_runs + 1 : 2;
-    return kind == 3 ? RF_FAILED : RF_OK;
+    return kind == 3 ? (int32_t)RF_FAILED : RF_OK;
 }
 
 static const struct rf_compaction_ops wrong_ops = {.pick = wrong_pick};
