@@ -11,6 +11,8 @@
 #define EAGER_ONE_IN 200u
 #define LAZY_ONE_IN 3000u
 #define SHORT_PAGE_BYTES 1u
+/* In the field `item` of an APPLY, which comes back in its completion. That names no table, and a hint has the token and version of its row. */
+#define CHECKED 1u
 
 /* A write only goes down this list. */
 enum state {
@@ -90,10 +92,11 @@ static void settle(struct rf_sim_feed *feed, struct write *write)
 }
 
 /* Streamed rows count, because a later APPLY of such a row is acknowledged without a new record. */
-void rf_sim_feed_note_op(struct rf_sim_feed *feed, const struct rf_store_op *op)
+void rf_sim_feed_note_op(struct rf_sim_feed *feed, struct rf_store_op *op)
 {
     struct rf_row row;
     if (op->table == feed->table && op->kind == RF_STORE_APPLY) {
+        op->as.apply.item = CHECKED;
         submit_row(feed, op->token, &op->as.apply.row);
     } else if (op->table == feed->table && op->kind == RF_STORE_INGEST) {
         const struct rf_ingest_op *ingest = &op->as.ingest;
@@ -107,7 +110,8 @@ void rf_sim_feed_note_op(struct rf_sim_feed *feed, const struct rf_store_op *op)
 /* The version is that of the key's newest row, which is durable now. */
 void rf_sim_feed_note_done(struct rf_sim_feed *feed, const struct rf_store_done *done)
 {
-    if (done->kind == RF_STORE_APPLY && done->status == RF_STORE_STORED) {
+    if (done->kind == RF_STORE_APPLY && done->status == RF_STORE_STORED &&
+        done->as.apply.item == CHECKED) {
         struct write *write = find_write(feed, id_of(done->as.apply.token, done->as.apply.version));
         if (write->state == SUBMITTED) {
             write->state = OWED;

@@ -25,8 +25,8 @@ void rf_sim_feed_note_power_cut(struct rf_sim_feed *feed);
 /* From now on a gap has a cause, such as a full disk. */
 void rf_sim_feed_allow_gaps(struct rf_sim_feed *feed);
 
-/* The store gets an operation, or has completed one. */
-void rf_sim_feed_note_op(struct rf_sim_feed *feed, const struct rf_store_op *op);
+/* The store gets an operation, or has completed one. The first marks the operation. */
+void rf_sim_feed_note_op(struct rf_sim_feed *feed, struct rf_store_op *op);
 void rf_sim_feed_note_done(struct rf_sim_feed *feed, const struct rf_store_done *done);
 
 /* Now and then reads a page. Returns the promise that the log has broken; NULL: none. */
