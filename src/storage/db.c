@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "storage/db_private.h"
 #include "storage/file/whole_file.h"
+#include "storage/wal/change_log.h"
 
 #define START_BYTES                                                                                \
     (64u                                                                                           \
@@ -108,6 +109,7 @@ static struct rf_result find_identity(struct rf_db *db, struct log_dir *log, str
     }
     if (!log->has_readme) {
         db->home.identity.doubt = true;
+        rf_change_log_forget_runs(config->fs, config->dir);
         rf_log(
             RF_LOG_ERROR, "wal_missing",
             "path=\"%s\" text=\"the write-ahead log is missing; this replica does not answer for its keys until they are repaired\"",

@@ -68,12 +68,21 @@ static uint64_t run_of(const struct rf_change_log *log)
     return rf_wal_run_of(log->config.first_segment);
 }
 
+void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir)
+{
+    char dir[PATH_SIZE];
+    char path[PATH_SIZE];
+    dir_path(data_dir, dir);
+    snprintf(path, sizeof(path), "%.4200s/" STATE, dir);
+    (void)fs.ops->unlink(fs.context, path).rc;
+    (void)fs.ops->sync_dir(fs.context, dir).rc;
+}
+
 /* Without the file the next start knows no earlier run, so no reader misses a loss that could not be written down. */
 static void save_state(const struct rf_change_log *log)
 {
     struct rf_fs  fs = log->config.fs;
     struct rf_buf bytes = {0};
-    char          path[PATH_SIZE];
     rf_put_u8(&bytes, STATE_FORMAT);
     rf_put_u64(&bytes, run_of(log));
     for (uint32_t i = 0; i < RUNS_MAX; i++) {
@@ -84,9 +93,7 @@ static void save_state(const struct rf_change_log *log)
     }
     rf_put_u64(&bytes, rf_hash64(rf_buf_slice(&bytes), log->config.secret));
     if (bytes.failed || !rf_ok(rf_whole_file_write(fs, log->dir, STATE, rf_buf_slice(&bytes)))) {
-        snprintf(path, sizeof(path), "%.4200s/" STATE, log->dir);
-        (void)fs.ops->unlink(fs.context, path).rc;
-        (void)fs.ops->sync_dir(fs.context, log->dir).rc;
+        rf_change_log_forget_runs(fs, log->config.data_dir);
     }
     rf_buf_fini(&bytes);
 }

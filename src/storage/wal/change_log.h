@@ -23,6 +23,9 @@ void                  rf_change_log_close(struct rf_change_log *log);
 /* Deletes what a run with a change log has left. */
 void rf_change_log_remove(struct rf_fs fs, const char *data_dir);
 
+/* The segments in DATA/wal are lost: all earlier positions get a gap. To be called before the log is opened. */
+void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir);
+
 /* Links a segment that is about to be deleted. If that fails, or it is damaged, its readers get a gap: the log must go on.
  * @param name of the file in DATA/wal */
 void rf_change_log_keep(struct rf_change_log *log, const char *name, bool is_damaged);

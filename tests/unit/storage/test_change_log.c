@@ -245,13 +245,39 @@ static void what_was_read_stays(void **state)
     }
 }
 
+static void remove_from_log(void *argument, const char *name)
+{
+    const struct rf_fs *fs = argument;
+    char                path[128];
+    snprintf(path, sizeof(path), "/node/wal/%s", name);
+    assert_rc_ok(fs->ops->unlink(fs->context, path));
+}
+
+/* The reader stands before the first segment, so no missing file shows it that the directory was emptied. */
+static void a_lost_log_is_a_gap(void **state)
+{
+    (void)state;
+    struct fixture fixture;
+    struct totals  totals = {0};
+    open_node(&fixture, 1, UINT64_MAX);
+    write_one(&fixture);
+    cut_power(&fixture);
+    struct rf_fs fs = fixture.base.config.fs;
+    assert_rc_ok(fs.ops->list(fs.context, "/node/wal", remove_from_log, &fs));
+    open_db(&fixture.base);
+    open_log(&fixture);
+    check_reader(&fixture, &totals);
+    assert_int_equal(1, totals.gaps);
+    cut_power(&fixture);
+    rf_disk_free(fixture.disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(power_cuts_lose_no_change),
-        cmocka_unit_test(dropped_segments_are_a_gap),
-        cmocka_unit_test(power_cuts_during_a_start),
-        cmocka_unit_test(what_was_read_stays),
+        cmocka_unit_test(power_cuts_lose_no_change), cmocka_unit_test(dropped_segments_are_a_gap),
+        cmocka_unit_test(power_cuts_during_a_start), cmocka_unit_test(what_was_read_stays),
+        cmocka_unit_test(a_lost_log_is_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
