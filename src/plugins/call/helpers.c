@@ -1,9 +1,10 @@
-#define _GNU_SOURCE /* pipe2 */
+#define _GNU_SOURCE /* pipe2, sched_getcpu, sched_setaffinity */
 #include "plugins/call/helpers.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/wait.h>
@@ -24,6 +25,7 @@
 struct helper {
     pid_t         pid;
     int           requests, replies; /* pipes, which cost half of what a socket does; -1: none */
+    int           processor;         /* to which it is bound; -1: none */
     struct rf_buf request;
 };
 
@@ -139,6 +141,7 @@ static struct helper *start(int file, char ret_why[RF_REASON_SIZE])
         snprintf(ret_why, RF_REASON_SIZE, "there is no memory for its helper process");
         return NULL;
     }
+    helper->processor = -1;
     int failed = spawn(helper, file);
     if (failed != 0) {
         char program[RF_PLUGIN_HOST_PATH_SIZE];
@@ -214,12 +217,27 @@ void rf_helpers_free(struct rf_helpers *helpers)
 
 /* ---- Calls -------------------------------------------------------------------------------- */
 
+/* The caller is about to wait, so its processor is free and awake. To wake another one, and then the caller's again, takes longer than
+ * most calls. */
+static void bind_to_caller(struct helper *helper)
+{
+    int processor = sched_getcpu();
+    if (processor != helper->processor && processor >= 0 && processor < CPU_SETSIZE) {
+        cpu_set_t set;
+        CPU_ZERO(&set);
+        CPU_SET((size_t)processor, &set);
+        (void)sched_setaffinity(helper->pid, sizeof(set), &set);
+        helper->processor = processor;
+    }
+}
+
 /* Sends the helper's request. False: there is no valid reply, and the answer's memory may have a part of one. */
-static bool ask(const struct helper *helper, uint32_t budget_ms, void *answer, size_t answer_size,
+static bool ask(struct helper *helper, uint32_t budget_ms, void *answer, size_t answer_size,
                 struct rf_helper_reply *reply)
 {
     struct wait wait = {.pid = helper->pid, .budget_ms = budget_ms, .slack_ms = CALL_SLACK_MS};
     memset(answer, 0, answer_size);
+    bind_to_caller(helper);
     return rf_helper_send(helper->requests, helper->request.data, helper->request.size, wait_for,
                           &wait) &&
            receive_reply(helper, &wait, answer, answer_size, reply);
