@@ -172,11 +172,10 @@ function(rf_plugin_of name folder)
     # A node refuses plugins that others may write, which the umask may allow.
     add_custom_command(TARGET ${name} POST_BUILD VERBATIM COMMAND chmod go-w $<TARGET_FILE:${name}> $<TARGET_FILE_DIR:${name}>)
 endfunction()
-# The loader knows shipped plugins by this symbol, so that a changed copy under the same name is contained like any other plugin.
-file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/shipped.c CONTENT "__attribute__((visibility(\"default\"))) const char ringfort_shipped = 1;\n")
+# The loader knows shipped plugins by the note of shipped_note.c, so that a changed copy under the same name is contained like any other plugin.
 function(rf_plugin name)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/plugins/${name}/*.c)
-    rf_plugin_of(${name} plugins ${sources} ${CMAKE_BINARY_DIR}/shipped.c)
+    rf_plugin_of(${name} plugins ${sources} cmake/shipped_note.c)
 endfunction()
 rf_plugin(compaction-leveled)
 rf_plugin(compaction-stl)

@@ -26,10 +26,10 @@ def helpers_of(node):
 
 
 def disown(plugin):
-    """Takes from a copy of a shipped plugin the symbol by which nodes know it, as if its source were built elsewhere."""
-    content = plugin.read_bytes()
-    assert b"ringfort_shipped" in content
-    plugin.write_bytes(content.replace(b"ringfort_shipped", b"ringfort_foreign"))
+    """Takes from a copy of a shipped plugin the note by which nodes know it, as if its source were built elsewhere."""
+    content, note = plugin.read_bytes(), (0x52460100).to_bytes(4, "little") + b"Ringfort"
+    assert content.count(note) == 1
+    plugin.write_bytes(content.replace(note, note.upper()))
 
 
 def pytest_addoption(parser):

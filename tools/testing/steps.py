@@ -17,9 +17,9 @@ BEYOND_DEFAULT = f"(slow or needs) and {IN_FULL}"
 WITHOUT_TOOLS = f"not needs and {IN_FULL}"
 FOLDERS = ("abi", "cluster", "fault")
 ENGINES = ("storage-lmdb", "storage-memory")
-# Threads of libuv's pool end with the process. A plugin's trap ends the process under the thread sanitizer, and its own memory and its
-# allocator spoil two further tests. The simulator runs in one thread, and takes minutes there.
-TSAN_LEAVES_OUT = ("--ignore tests/cluster/test_bench.py --ignore tests/cluster/test_quarantine.py "
+# Threads of libuv's pool end with the process. The thread sanitizer's own memory and its
+# allocator spoil two tests. The simulator runs in one thread, and takes minutes there.
+TSAN_LEAVES_OUT = ("--ignore tests/cluster/test_bench.py "
                    "-k 'not answers_that_nobody_reads and not (check_finds and bad-address) and not simulator_finds'")
 
 

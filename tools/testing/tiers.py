@@ -57,7 +57,7 @@ def homeless(tests: dict[str, list[str]]) -> list[str]:
         text = path.read_text()
         if path.suffix == ".c":
             is_lost = ("cmocka_run_group_tests" in text and not (path.parts[1] == "unit" and path.name.startswith("test_")) or
-                       "LLVMFuzzerTestOneInput" in text and not path.match("tests/fuzz/fuzz_*.c"))
+                       "int LLVMFuzzerTestOneInput(" in text and not path.match("tests/fuzz/fuzz_*.c"))
         else:
             is_lost = (bool(re.search(r"^def test_", text, re.M)) and not (path.name.startswith("test_") and path.parts[1] in (*FOLDERS, "packages")) or
                        path.name.startswith("soak") and path.name not in campaigns)

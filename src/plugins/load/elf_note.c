@@ -146,9 +146,12 @@ static struct rf_result take_abi1_details(uint32_t type, struct rf_slice body,
     return rf_result(RF_OK);
 }
 
+#define NOTE_SHIPPED 0x52460100u /* cmake/shipped_note.c */
+
 static struct rf_result take_details(uint32_t type, struct rf_slice body,
                                      struct rf_plugin_notes *notes, char why[256])
 {
+    notes->is_shipped = notes->is_shipped || type == NOTE_SHIPPED;
     return type == RF_NOTE_OPTION    ? take_option(body, notes, why)
            : type == RF_NOTE_EXAMPLE ? take_example(body, notes, why)
                                      : rf_result(RF_OK);

@@ -19,6 +19,7 @@ struct rf_plugin_notes {
     uint64_t              content_hash;     /* of the whole file */
     uint32_t              abi1_option_size; /* 0: the plugin is not of ABI 1.0 */
     bool                  unfenced;         /* it imports one of rf_abi1_symbols */
+    bool is_shipped; /* it was built with the server; its name alone does not say so */
 };
 
 /* RF_OK, or RF_PLUGIN_REFUSED with a sentence: not an ELF shared object of this machine, no note,

@@ -241,7 +241,6 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
         return refuse(why, "it does not export ringfort_plugin");
     }
     plugin->symbol = ops;
-    plugin->is_shipped = dlsym(handle, "ringfort_shipped") != NULL; /* CMakeLists.txt adds it */
     if (plugin->notes.note.major == 1) {
         const char *fault = rf_abi1_adapt(ops, plugin);
         return fault == NULL ? rf_result(RF_OK) : refuse(why, "%s", fault);
@@ -439,7 +438,7 @@ bool rf_registry_describe(struct rf_registry *registry, uint32_t index,
         *ret_state = (struct rf_plugin_state){.version = rf_plugin_version_of(plugin),
                                               .containment = containment_of(plugin),
                                               .is_current = plugin->is_current,
-                                              .is_shipped = plugin->is_shipped};
+                                              .is_shipped = plugin->notes.is_shipped};
     }
     pthread_mutex_unlock(&registry->lock);
     return found;
@@ -450,7 +449,7 @@ static struct rf_result contain(const struct rf_registry *registry, struct rf_pl
                                 char why[512])
 {
     char reason[RF_REASON_SIZE];
-    bool stays = registry->trusted == NULL || !is_policy(plugin) || plugin->is_shipped ||
+    bool stays = registry->trusted == NULL || !is_policy(plugin) || plugin->notes.is_shipped ||
                  containment_of(plugin) != RF_CONTAINED_NOT;
     for (uint32_t i = 0; !stays && i < registry->trusted->n; i++) {
         stays = strcmp(registry->trusted->list[i], plugin->notes.note.name) == 0;
@@ -684,7 +683,7 @@ struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *t
     use->ops = &plugin->ops;
     use->helpers = plugin->helpers;
     use->unfenced = plugin->notes.unfenced;
-    use->is_shipped = plugin->is_shipped;
+    use->is_shipped = plugin->notes.is_shipped;
     use->table_id = table_id;
     use->content_hash = plugin->notes.content_hash;
     snprintf(use->plugin, sizeof(use->plugin), "%s", plugin->notes.note.name);
