@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 from harness.cluster import SANITIZED, Cluster, until
+from harness.preload import preloaded
 from harness.mishaps import assert_served, fill, launch, readiness, wait_ready, wipe
 from harness.settings import SHORT_DEATH
 
@@ -84,19 +85,44 @@ def received(cluster, number):
     return [int(size) for size in re.findall(r"bytes_received:(\d+)", sockets)]
 
 
+def until_all_links_carry_values(cluster):
+    first = cluster.nodes[0]
+
+    def all_carry_values():
+        first.session.close()  # the next connection may reach another thread
+        first.put("k", b"x" * 200_000)
+        return sum(size > 200_000 for size in received(cluster, 1)) == 6
+    until(all_carry_values, lambda: received(cluster, 1))
+
+
 def test_each_thread_has_its_own_link():
     """Also after the peer has died and returned."""
     with Cluster(2, {"node.threads": 6}) as cluster:
-        first, second = cluster.nodes
+        until_all_links_carry_values(cluster)
+        cluster.nodes[1].kill()
+        cluster.nodes[1].start()
+        until_all_links_carry_values(cluster)
 
-        def all_carry_values():
-            first.session.close()  # the next connection may reach another thread
-            first.put("k", b"x" * 200_000)
-            return sum(size > 200_000 for size in received(cluster, 1)) == 6
-        until(all_carry_values, lambda: received(cluster, 1))
-        second.kill()
-        second.start()
-        until(all_carry_values, lambda: received(cluster, 1))
+
+# The control thread is the main thread, and wakes another one with a write of eight bytes.
+SLOW_CONTROL = """#define _GNU_SOURCE
+#include <sys/syscall.h>
+#include <unistd.h>
+ssize_t write(int fd, const void *data, size_t size)
+{
+    ssize_t done = syscall(SYS_write, fd, data, size);
+    if (size == 8 && gettid() == getpid()) usleep(40000);
+    return done;
+}
+"""
+
+
+@pytest.mark.slow
+def test_a_thread_with_a_late_view_gets_its_link(tmp_path):
+    """The control thread hands out the first view slowly, so the main link is up before the later threads know the members."""
+    for _ in range(3):  # the last thread has the main link in one cluster of six
+        with preloaded(tmp_path, SLOW_CONTROL), Cluster(2, {"node.threads": 6}) as cluster:
+            until_all_links_carry_values(cluster)
 
 
 @pytest.mark.slow

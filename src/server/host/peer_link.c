@@ -767,7 +767,8 @@ static bool wants_side_links(const struct rf_shard_host *host)
 
 void rf_link_follow_main(struct rf_shard_host *host, uint64_t node, bool up)
 {
-    bool            wanted = up && wants_side_links(host);
+    /* The main link may be up before this thread has its first view. rf_link_choose_thread then dials later. */
+    bool            wanted = up && (rf_shard_view(host->shard) == NULL || wants_side_links(host));
     struct rf_link *link = wanted ? dialed_link(host, node, NULL) : find_dialed(host, node);
     if (link == NULL) {
         return;
