@@ -6,7 +6,7 @@ from steps import CORES, FULL, RELEASE, Step
 
 RECORD = pathlib.Path("tests/times.txt")
 NOTES = pathlib.Path("build/test/times.txt")
-BUDGET_S = 40 * 60  # of `full` with its builds
+BUDGET_S = 45 * 60  # of `full` with its builds: half of the time that CI has
 HEAD = """# The seconds that each step and each whole build takes on two cores. `./dev test times` writes this.
 """
 
