@@ -98,7 +98,7 @@ def test_glibc_2_34_has_all_that_is_used():
     for path in (*BIN.glob("ringfort*"), *(BIN.parent / "lib/ringfort/plugins").glob("*.so")):
         used = versions_of(path, "--undefined-only")
         assert not [name for name in used if known.get(name, used[name]) > 34 and not name.startswith("__isoc23_")], path
-    assert "posix_spawn" in versions_of(BIN / "ringfort", "--undefined-only")
+    assert "__libc_start_main" in versions_of(BIN / "ringfort", "--undefined-only")  # no sanitizer replaces it
 
 
 def check(plugin, *words):
