@@ -116,11 +116,30 @@ static struct rf_tree *next_node(struct builder *builder, yaml_mark_t mark)
     return node;
 }
 
+#define QUOTE_ADDRESS "an address that begins with * or [ needs quotes"
+
+/* Has the line *:PORT or [HOST]:PORT outside quotes? YAML takes them for an alias and a list. */
+static bool has_bare_address(struct rf_slice line)
+{
+    bool is_quoted = false;
+    for (size_t i = 0; i + 2 < line.size; i++) {
+        const uint8_t *at = line.data + i;
+        is_quoted = is_quoted != (at[0] == '"' || at[0] == '\'');
+        if (!is_quoted && (at[0] == '*' || at[0] == ']') && at[1] == ':' && at[2] >= '0' &&
+            at[2] <= '9') {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void open_node(struct builder *builder, yaml_mark_t mark, enum rf_tree_kind kind,
                       const char *anchor)
 {
     if (key_is_next(builder)) {
-        report(builder, mark, "a key must be plain text");
+        bool is_address =
+            has_bare_address(rf_document_line(builder->document, line_of(builder, mark)));
+        report(builder, mark, is_address ? QUOTE_ADDRESS : "a key must be plain text");
         builder->stop = true;
         return;
     }
@@ -327,6 +346,8 @@ static void report_syntax(struct builder *builder)
     } else if (mark.column > 0 && mark.column < text.size &&
                memcmp(text.data + mark.column - 1, "${", 2) == 0) {
         hint = "; within {} and [], a value with ${NAME} needs quotes";
+    } else if (has_bare_address(text)) {
+        hint = "; " QUOTE_ADDRESS;
     } else if (mark.line > 0 && rf_document_lookalike(document, line - 1, &column) != NULL) {
         line--; /* it has joined its line with this one */
     }

@@ -94,6 +94,10 @@ static void refused_forms(void **state)
     refused("a: {<<: 1}\n", "the merge key << takes a map");
     refused("a: [null]\n", "no value is given");
     refused("a: {b: ${C}}\n", "needs quotes");
+    refused("a: *:7443\n", "an address that begins with * or [ needs quotes");
+    refused("a: [::]:7443\n", "an address that begins with * or [ needs quotes");
+    refused("a: [fd00::1]:7443\n", "an address that begins with * or [ needs quotes");
+    refused("a: [[::1]:7444, b]\n", "an address that begins with * or [ needs quotes");
     refused(
         "a:\xc2\xa0\n  b: 1\n",
         "t.yaml:1:3: error: mapping values are not allowed in this context; the line has a no-break space");
