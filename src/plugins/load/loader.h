@@ -24,7 +24,6 @@ struct rf_plugin {
     void *handle;               /* of dlopen */
     int   fd;                   /* the sealed copy of its file */
     bool  is_current;           /* rf_registry_get returns it */
-    bool  is_shipped;           /* it was built with the server; its name alone does not say so */
     struct rf_helpers *helpers; /* the processes that run its calls; NULL: this one does */
 };
 
