@@ -1,4 +1,5 @@
 """The command line in daily use: ls, watch, profiles, questions before data is destroyed, proxies, help and completion."""
+import contextlib
 import json
 import os
 import pty
@@ -208,9 +209,9 @@ def test_questions_before_data_is_destroyed(env, tmp_path):
 
 
 def tunnel(listener, port, asked):
-    """Serves one CONNECT, and leads it to the port on loopback."""
+    """Serves one CONNECT, and leads it to the port on loopback. A client that refuses the certificate may reset the connection."""
     client, _ = listener.accept()
-    with client, socket.create_connection(("127.0.0.1", port)) as node:
+    with client, socket.create_connection(("127.0.0.1", port)) as node, contextlib.suppress(ConnectionError):
         asked.append(client.recv(4096).decode())
         client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
         while data := (ready := select.select([client, node], [], [])[0][0]).recv(65536):
