@@ -81,7 +81,7 @@ static uint32_t next_in(const uint16_t *rows, size_t copies, uint32_t p, uint32_
 static uint32_t next_owned(const struct rf_table *table, enum ranges which, uint32_t p, uint32_t n,
                            uint16_t member)
 {
-    const struct rf_placed *owners = &table->all[which == ARRIVING];
+    const struct rf_placed *owners = &table->side[which == ARRIVING].all;
     return next_in(owners->rows, owners->n, p, n, member);
 }
 
@@ -104,8 +104,8 @@ static void add_ranges(const struct rf_view *view, const struct rf_table *table,
 {
     const struct rf_ring *ring = view->ring;
     uint16_t              self = rf_ring_by_node(ring, node);
-    if (table->replicas == NULL || self == RF_NO_MEMBER ||
-        (which == ARRIVING && table->next == NULL)) {
+    if (table->side[0].serving == NULL || self == RF_NO_MEMBER ||
+        (which == ARRIVING && table->side[1].serving == NULL)) {
         return;
     }
     uint32_t n = ring->n_tokens;

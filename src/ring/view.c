@@ -52,8 +52,8 @@ static void drop_rows(uint16_t *members)
 
 static void unplace(struct rf_table *table)
 {
-    uint16_t **all[] = {&table->all[0].rows, &table->all[1].rows, &table->replicas, &table->next,
-                        &table->near};
+    uint16_t **all[] = {&table->side[0].all.rows, &table->side[1].all.rows, &table->side[0].serving,
+                        &table->side[1].serving, &table->near};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         drop_rows(*all[i]);
         *all[i] = NULL;
@@ -79,8 +79,8 @@ void rf_view_drop(struct rf_view *view)
     view->magic = 0;
     for (uint32_t t = 0; view->tables != NULL && t < view->n_tables; t++) {
         unplace(&view->tables[t]);
-        rf_plugin_use_drop(view->tables[t].placement);
-        rf_plugin_use_drop(view->tables[t].next_placement);
+        rf_plugin_use_drop(view->tables[t].side[0].placement);
+        rf_plugin_use_drop(view->tables[t].side[1].placement);
         rf_plugin_use_drop(view->tables[t].conflict);
     }
     rf_mem_free(view->tables);
@@ -94,8 +94,8 @@ void rf_view_drop(struct rf_view *view)
 static struct rf_regions regions_of(const struct rf_ring *ring, const struct rf_table *table,
                                     uint32_t group)
 {
-    uint8_t n = group != 0 && table->next_placement != NULL ? table->next_copies : table->n;
-    return rf_regions_or(rf_table_regions(table, group), ring->first_region, n);
+    return rf_regions_or(&table->side[group].regions, ring->first_region,
+                         table->side[group].copies);
 }
 
 /* Some neighbouring members of each row. */
@@ -122,7 +122,7 @@ static struct columns serving_columns(const struct rf_ring *ring, const struct r
                                       uint32_t group)
 {
     struct rf_regions       regions = regions_of(ring, table, group);
-    const struct rf_placed *placed = &table->all[group];
+    const struct rf_placed *placed = &table->side[group].all;
     if (!rf_regions_are_apart(&regions)) {
         return columns_of(&regions, placed, 0, regions.n);
     }
@@ -137,8 +137,8 @@ static struct columns serving_columns(const struct rf_ring *ring, const struct r
 
 static struct columns near_columns(const struct rf_ring *ring, const struct rf_table *table)
 {
-    uint32_t       own = rf_regions_find(&table->regions, ring->own_region);
-    struct columns columns = columns_of(&table->regions, &table->all[0], own, own + 1);
+    uint32_t       own = rf_regions_find(&table->side[0].regions, ring->own_region);
+    struct columns columns = columns_of(&table->side[0].regions, &table->side[0].all, own, own + 1);
     return columns.n != 0 ? columns : serving_columns(ring, table, 0);
 }
 
@@ -146,10 +146,10 @@ static struct columns near_columns(const struct rf_ring *ring, const struct rf_t
 static bool count_owners(struct rf_table *table, struct rf_sides *sides)
 {
     const struct rf_ring *ring = sides->whole;
-    bool                  moves = ring->moves || table->next_placement != NULL;
+    bool                  moves = ring->moves || table->is_reshaped;
     for (uint32_t group = 0; group <= moves; group++) {
         struct rf_regions regions = regions_of(ring, table, group);
-        struct rf_placed *placed = &table->all[group];
+        struct rf_placed *placed = &table->side[group].all;
         for (uint32_t r = 0; r < regions.n; r++) {
             const struct rf_ring *side = rf_sides_get(sides, regions.ids[r], group);
             if (side == NULL) {
@@ -160,19 +160,20 @@ static bool count_owners(struct rf_table *table, struct rf_sides *sides)
             placed->n = (uint8_t)(placed->n + placed->in_region[r]);
         }
     }
-    struct columns before = serving_columns(ring, table, 0);
-    struct columns after = serving_columns(ring, table, 1);
-    table->n_placed = before.n;
-    table->n_next = after.n;
-    table->n_near = near_columns(ring, table).n;
-    if (table->regions.n != 0) {
-        table->n = before.copies;
-        table->write_quorum = table->read_quorum = (uint8_t)(before.copies / 2 + 1);
+    for (uint32_t group = 0; group < 2; group++) {
+        struct rf_side *side = &table->side[group];
+        struct columns  serving = serving_columns(ring, table, group);
+        side->n_serving = serving.n;
+        if (side->regions.n != 0) {
+            side->copies = serving.copies;
+            side->write_quorum = side->read_quorum = (uint8_t)(serving.copies / 2 + 1);
+        }
     }
-    if (rf_table_regions(table, 1)->n != 0) {
-        table->next_copies = after.copies;
-        table->next_write_quorum = table->next_read_quorum = (uint8_t)(after.copies / 2 + 1);
-    }
+    struct columns serving = serving_columns(ring, table, 0), near = near_columns(ring, table);
+    table->n_near = near.n;
+    table->is_served_far = near.first != serving.first || near.n != serving.n;
+    table->has_far_owners = table->side[0].n_serving != table->side[0].all.n ||
+                            table->side[1].n_serving != table->side[1].all.n;
     return true;
 }
 
@@ -194,14 +195,17 @@ static uint16_t *cut_rows(const struct rf_ring *ring, const struct rf_placed *pl
 /* False: no memory. */
 static bool cut_sets(const struct rf_ring *ring, struct rf_table *table)
 {
-    struct columns serving = serving_columns(ring, table, 0), near = near_columns(ring, table);
-    table->replicas = cut_rows(ring, &table->all[0], serving);
-    table->next = cut_rows(ring, &table->all[1], serving_columns(ring, table, 1));
-    table->near = near.first == serving.first && near.n == serving.n
-                      ? take_rows(table->replicas)
-                      : cut_rows(ring, &table->all[0], near);
-    return (table->all[0].rows == NULL || (table->replicas != NULL && table->near != NULL)) &&
-           (table->all[1].rows == NULL || table->next != NULL);
+    for (uint32_t group = 0; group < 2; group++) {
+        struct rf_side *side = &table->side[group];
+        side->serving = cut_rows(ring, &side->all, serving_columns(ring, table, group));
+        if (side->all.rows != NULL && side->serving == NULL) {
+            return false;
+        }
+    }
+    table->near = table->is_served_far
+                      ? cut_rows(ring, &table->side[0].all, near_columns(ring, table))
+                      : take_rows(table->side[0].serving);
+    return table->side[0].serving == NULL || table->near != NULL;
 }
 
 /* ---- Placement ------------------------------------------------------------------------------- */
@@ -228,14 +232,15 @@ static void keep_replicas(struct rf_view *view, struct rf_table *table,
 {
     const struct rf_ring  *ring = view->ring;
     const struct rf_table *last = before == NULL ? NULL : rf_view_table_by_id(before, table->id);
-    if (last == NULL || before->epoch != view->epoch || last->all[0].n != table->all[0].n ||
-        last->all[1].n != table->all[1].n || before->ring->n_tokens != ring->n_tokens ||
+    if (last == NULL || before->epoch != view->epoch ||
+        last->side[0].all.n != table->side[0].all.n ||
+        last->side[1].all.n != table->side[1].all.n || before->ring->n_tokens != ring->n_tokens ||
         memcmp(before->ring->tokens, ring->tokens, sizeof(uint64_t) * ring->n_tokens) != 0) {
         return;
     }
     for (uint32_t group = 0; group < 2; group++) {
-        table->all[group].rows =
-            keep_rows(view, before, last->all[group].rows, table->all[group].n);
+        table->side[group].all.rows =
+            keep_rows(view, before, last->side[group].all.rows, table->side[group].all.n);
     }
 }
 
@@ -267,8 +272,7 @@ static struct rf_result place_side(struct rf_table *table, struct rf_sides *side
 {
     const struct rf_ring *ring = sides->whole;
     struct rf_regions     regions = regions_of(ring, table, group);
-    struct rf_placed     *placed = &table->all[group];
-    bool                  is_next = group != 0 && table->next_placement != NULL;
+    struct rf_placed     *placed = &table->side[group].all;
     placed->rows = new_rows((size_t)ring->n_tokens * placed->n);
     if (placed->rows == NULL) {
         return rf_result(RF_NO_MEMORY);
@@ -276,7 +280,7 @@ static struct rf_result place_side(struct rf_table *table, struct rf_sides *side
     for (uint32_t r = 0; r < regions.n; r++) {
         if (placed->in_region[r] != 0) {
             RF_TRY(place_region(ring, rf_sides_get(sides, regions.ids[r], group),
-                                is_next ? table->next_placement : table->placement,
+                                table->side[group].placement,
                                 columns_of(&regions, placed, r, r + 1), placed));
         }
     }
@@ -292,12 +296,12 @@ static uint64_t layout_of(const struct rf_view *view, const struct rf_table *tab
     if (view->epoch == 0 && table->layout == 0) {
         return 0;
     }
-    for (uint32_t p = 0; table->replicas != NULL && p < ring->n_tokens; p++) {
+    for (uint32_t p = 0; table->side[0].serving != NULL && p < ring->n_tokens; p++) {
         uint64_t row[1 + RF_REPLICAS_MAX] = {ring->tokens[p]};
         uint32_t n = 1;
-        for (const struct rf_placed *side = table->all; side != table->all + 2; side++) {
-            for (uint32_t i = 0; side->rows != NULL && i < side->n; i++) {
-                row[n++] = ring->members[side->rows[(size_t)p * side->n + i]].node;
+        for (const struct rf_side *side = table->side; side != table->side + 2; side++) {
+            for (uint32_t i = 0; side->all.rows != NULL && i < side->all.n; i++) {
+                row[n++] = ring->members[side->all.rows[(size_t)p * side->all.n + i]].node;
             }
         }
         digest = rf_hash64(rf_slice(row, sizeof(*row) * n), digest);
@@ -315,17 +319,18 @@ static const struct rf_table *placed_alike(const struct rf_view *view, const str
         return NULL;
     }
     const struct rf_table *last = rf_view_table_by_id(before, table->id);
-    if (last == NULL || last->replicas == NULL || last->misplaced || table->misplaced) {
+    if (last == NULL || last->side[0].serving == NULL || last->misplaced || table->misplaced) {
         return NULL;
     }
-    bool same = last->placement == table->placement && last->n == table->n &&
-                last->next_placement == table->next_placement &&
-                last->next_copies == table->next_copies &&
-                memcmp(&last->next_regions, &table->next_regions, sizeof(last->regions)) == 0 &&
-                rows_of(last->all[0].rows)->configured == table->layout;
-    bool off = rf_guard_is_off(table->placement) ||
-               (table->next_placement != NULL && rf_guard_is_off(table->next_placement));
-    return same && !off ? last : NULL;
+    bool same = last->is_reshaped == table->is_reshaped &&
+                rows_of(last->side[0].all.rows)->configured == table->layout;
+    for (uint32_t group = 0; same && group < 2; group++) {
+        const struct rf_side *was = &last->side[group], *side = &table->side[group];
+        same = was->placement == side->placement && was->copies == side->copies &&
+               memcmp(&was->regions, &side->regions, sizeof(side->regions)) == 0 &&
+               !rf_guard_is_off(side->placement);
+    }
+    return same ? last : NULL;
 }
 
 static struct rf_result place_table(struct rf_view *view, struct rf_table *table,
@@ -334,20 +339,21 @@ static struct rf_result place_table(struct rf_view *view, struct rf_table *table
     bool moves = rf_table_moves(view, table);
     /* A node that still takes old rows must not work with one that serves clients already, and purges their deletes. */
     table->layout = table->restoring ? ~table->layout : table->layout;
-    table->replicas = table->next = table->near = NULL;
-    table->all[0] = table->all[1] = (struct rf_placed){0};
+    table->side[0].serving = table->side[1].serving = table->near = NULL;
+    table->side[0].all = table->side[1].all = (struct rf_placed){0};
     if (!count_owners(table, sides)) {
         return rf_result(RF_NO_MEMORY);
     }
-    if (table->n_placed == 0 || (moves && table->n_next == 0) || table->placement == NULL) {
+    if (table->side[0].n_serving == 0 || (moves && table->side[1].n_serving == 0) ||
+        table->side[0].placement == NULL) {
         return rf_result(RF_OK);
     }
     const struct rf_table *last = placed_alike(view, table, before);
     if (last != NULL) {
-        table->all[0].rows = take_rows(last->all[0].rows);
-        table->all[1].rows = take_rows(last->all[1].rows);
-        table->replicas = take_rows(last->replicas);
-        table->next = take_rows(last->next);
+        for (uint32_t group = 0; group < 2; group++) {
+            table->side[group].all.rows = take_rows(last->side[group].all.rows);
+            table->side[group].serving = take_rows(last->side[group].serving);
+        }
         table->near = take_rows(last->near);
         table->layout = last->layout;
         return rf_result(RF_OK);
@@ -367,8 +373,8 @@ static struct rf_result place_table(struct rf_view *view, struct rf_table *table
     if (!cut_sets(view->ring, table)) {
         return rf_result(RF_NO_MEMORY);
     }
-    if (table->replicas != NULL) {
-        rows_of(table->all[0].rows)->configured = table->layout;
+    if (table->side[0].serving != NULL) {
+        rows_of(table->side[0].all.rows)->configured = table->layout;
     }
     table->layout = layout_of(view, table);
     return rf_result(RF_OK);
@@ -412,8 +418,9 @@ static struct rf_result fill_tables(struct rf_view *view, const struct rf_table 
     for (uint32_t t = 0; rf_ok(result) && t < n_tables; t++) {
         rf_assert(t == 0 || strcmp(tables[t - 1].name, tables[t].name) < 0);
         view->tables[t] = tables[t];
-        rf_plugin_use_take(tables[t].placement);
-        rf_plugin_use_take(tables[t].next_placement);
+        view->tables[t].side[1] = tables[t].side[tables[t].is_reshaped];
+        rf_plugin_use_take(view->tables[t].side[0].placement);
+        rf_plugin_use_take(view->tables[t].side[1].placement);
         rf_plugin_use_take(tables[t].conflict);
         view->n_tables = t + 1;
         insert_id(view, t);
@@ -469,13 +476,14 @@ static void join_owners(const uint16_t *before, uint8_t n_before, const uint16_t
 
 void rf_view_owners(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
 {
-    const struct rf_placed *all = table->all;
-    join_owners(all[0].rows, all[0].n, all[1].rows, all[1].n, position, ret_owners);
+    const struct rf_placed *before = &table->side[0].all, *after = &table->side[1].all;
+    join_owners(before->rows, before->n, after->rows, after->n, position, ret_owners);
 }
 
 void rf_view_serving(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
 {
-    join_owners(table->replicas, table->n_placed, table->next, table->n_next, position, ret_owners);
+    join_owners(table->side[0].serving, table->side[0].n_serving, table->side[1].serving,
+                table->side[1].n_serving, position, ret_owners);
 }
 
 void rf_view_near(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)

@@ -17,6 +17,21 @@ struct rf_placed {
     uint8_t   in_region[RF_REGIONS_MAX]; /* by the places of struct rf_regions */
 };
 
+/* How a table is placed before a change of owners (side 0), or after it (side 1). */
+struct rf_side {
+    struct rf_plugin_use *placement;
+    struct rf_regions     regions;
+    /* With regions, rf_view_build sets these three for the serving set. */
+    uint8_t copies;
+    uint8_t write_quorum;
+    uint8_t read_quorum;
+    /* Filled by rf_view_build; side 1 has owners only while they change. The *serving set* are the owners that this node's requests count:
+     * all, unless the table has a quorum in each region. It has n_tokens rows of `n_serving` members; NULL without an owner. */
+    uint8_t          n_serving; /* min(copies, owners) */
+    uint16_t        *serving;
+    struct rf_placed all; /* the owners in all regions */
+};
+
 /* A table as requests see it. The storage side of its definition (compaction, compression) is
  * known to the host only. */
 struct rf_table {
@@ -26,13 +41,9 @@ struct rf_table {
     uint64_t             layout;
     char                 name[RF_NAME_MAX + 1];
     struct rf_key_groups groups;
-    /* With regions, rf_view_build sets these three, and those after a change, for the serving set. */
-    uint8_t n;
-    uint8_t write_quorum;
-    uint8_t read_quorum;
-    bool    default_strong;
-    bool    read_repair_confirm;
-    bool    keeps_siblings; /* rows are sets of concurrent values (format/set.h) */
+    bool                 default_strong;
+    bool                 read_repair_confirm;
+    bool                 keeps_siblings; /* rows are sets of concurrent values (format/set.h) */
     bool
         performs_once; /* with that: a write with an idempotency key may never be performed twice */
     bool     restoring;          /* it takes rows of any age from a backup, and serves no client */
@@ -40,26 +51,18 @@ struct rf_table {
     uint64_t default_ttl_ms;     /* 0: none */
     uint64_t max_ttl_ms;         /* 0: none */
     uint64_t tombstone_grace_ms; /* 0: tombstones stay; else a retry must come within half of it */
-    struct rf_plugin_use *placement;
     struct rf_plugin_use *conflict; /* for the host */
     struct rf_rate       *rate;     /* for the host: the limit of its requests; NULL: none */
     bool misplaced; /* the placement plugin failed or broke a rule: it is not asked again */
-    /* While the table itself changes (core/control/topology/README.md): how it is placed after that, and its quorums then. */
-    struct rf_plugin_use *next_placement; /* NULL: it does not change */
-    uint8_t               next_copies;    /* as `n` */
-    uint8_t               next_write_quorum, next_read_quorum;
-    /* Filled by rf_view_build. The *serving set* are the owners that this node's requests count: all, unless the table has a quorum in
-     * each region. It has n_tokens rows of `n_placed` members; NULL without an owner. */
-    uint16_t *replicas;
-    uint8_t   n_placed; /* min(n, owners) */
-    /* While owners change: the serving set after that, in rows of `n_next`; else NULL. `replicas` is that before. */
-    uint16_t *next;
-    uint8_t   n_next;
+    /* The table itself changes (core/control/topology/README.md). Otherwise rf_view_build gives side 1 the definition of side 0. */
+    bool           is_reshaped;
+    struct rf_side side[2];
+    /* Filled by rf_view_build: */
+    bool has_far_owners; /* some owners are in no serving set */
+    bool is_served_far;  /* the serving set is not `near` */
     /* For eventual reads: the owners before a change in this node's region; without any, the serving set. */
-    uint16_t         *near;
-    uint8_t           n_near;
-    struct rf_placed  all[2]; /* the owners in all regions, before a change and after it */
-    struct rf_regions regions, next_regions; /* given; the latter with next_placement */
+    uint8_t   n_near;
+    uint16_t *near;
 };
 
 struct rf_view {
@@ -76,7 +79,7 @@ struct rf_view {
 /* Builds a view over the ring (takes a reference) and copies of the tables, given sorted by name.
  * It also takes a reference to each plugin of the tables, since a view can outlive their definitions.
  * A table whose placement plugin fails becomes `misplaced`: it keeps the replicas that it has in the view
- * before, if any and if no range has changed since; else `replicas` is NULL, and requests answer 503.
+ * before, if any and if no range has changed since; else `serving` is NULL, and requests answer 503.
  * While members are ARRIVING or LEAVING, the plugin is asked twice: for the owners before, and for those after.
  * @param epoch of the last map that has changed owners; 0: there is none, as in tests
  * @param before the view in use, or NULL. Returns RF_OK or RF_NO_MEMORY. The caller holds one reference. */
@@ -99,42 +102,26 @@ static inline uint64_t rf_view_token(const struct rf_view *view, const struct rf
 #define RF_OWNER_BEFORE 1u
 #define RF_OWNER_AFTER 2u
 
-/* Quorums among the owners before a change (group 0) and those after it (group 1). */
-static inline uint32_t rf_write_quorum(const struct rf_table *table, uint32_t group)
-{
-    bool next = group != 0 && (table->next_placement != NULL || table->regions.n != 0);
-    return next ? table->next_write_quorum : table->write_quorum;
-}
-static inline uint32_t rf_read_quorum(const struct rf_table *table, uint32_t group)
-{
-    bool next = group != 0 && (table->next_placement != NULL || table->regions.n != 0);
-    return next ? table->next_read_quorum : table->read_quorum;
-}
 /* Among so many of a set's owners is one of each quorum. */
 static inline uint32_t rf_meeting(uint32_t owners, uint32_t quorum)
 {
     return owners >= quorum ? owners + 1 - quorum : 1;
 }
-static inline const struct rf_regions *rf_table_regions(const struct rf_table *table,
-                                                        uint32_t               group)
-{
-    return group != 0 && table->next_placement != NULL ? &table->next_regions : &table->regions;
-}
 /* May two regions decide without each other, now or after the change under way? Both could then meet the same condition. */
 static inline bool rf_table_is_local(const struct rf_table *table)
 {
-    return table->regions.scope == RF_QUORUM_LOCAL ||
-           rf_table_regions(table, 1)->scope == RF_QUORUM_LOCAL;
+    return table->side[0].regions.scope == RF_QUORUM_LOCAL ||
+           table->side[1].regions.scope == RF_QUORUM_LOCAL;
 }
 /* Has none of the regions that the table names a node with data? */
 static inline bool rf_table_has_no_owner(const struct rf_table *table)
 {
-    return table->regions.n != 0 && table->all[0].n == 0;
+    return table->side[0].regions.n != 0 && table->side[0].all.n == 0;
 }
 /* Do owners of the table change? */
 static inline bool rf_table_moves(const struct rf_view *view, const struct rf_table *table)
 {
-    return view->ring->moves || table->next_placement != NULL;
+    return view->ring->moves || table->is_reshaped;
 }
 /* … or those of any table? */
 bool rf_view_moves(const struct rf_view *view);
@@ -153,12 +140,13 @@ void rf_view_serving(const struct rf_table *table, uint32_t position, struct rf_
 /* The same for `near`. */
 void rf_view_near(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners);
 
-/* The serving set of a token before a change, first choice first: table->n_placed member indices.
+/* The serving set of a token before a change, first choice first: side[0].n_serving member indices.
  * The table must have replicas. */
 static inline const uint16_t *rf_view_replicas(const struct rf_view  *view,
                                                const struct rf_table *table, uint64_t token)
 {
-    return table->replicas + (size_t)rf_ring_find(view->ring, token) * table->n_placed;
+    return table->side[0].serving +
+           (size_t)rf_ring_find(view->ring, token) * table->side[0].n_serving;
 }
 
 #endif

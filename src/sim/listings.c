@@ -79,7 +79,8 @@ void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
 static bool has_floors(const struct rf_sim *sim)
 {
     return !sim->options.siblings &&
-           sim->table.read_quorum + sim->table.write_quorum > sim->table.n;
+           sim->table.side[0].read_quorum + sim->table.side[0].write_quorum >
+               sim->table.side[0].copies;
 }
 
 static bool is_asked_for(const struct rf_sim_listing *listing, struct rf_slice key)

@@ -139,7 +139,8 @@ static void crash_during_leave(struct rf_sim *sim)
             owners[n++ % 3] = &sim->nodes[i];
         }
     }
-    if (n <= 3 || n <= sim->table.n || n <= rf_sim_table_in(sim, &sim->map).n) {
+    if (n <= 3 || n <= sim->table.side[0].copies ||
+        n <= rf_sim_table_in(sim, &sim->map).side[0].copies) {
         return;
     }
     static const enum rf_topology_command commands[] = {RF_TOPOLOGY_CANCEL, RF_TOPOLOGY_LEAVE,

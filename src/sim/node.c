@@ -100,7 +100,7 @@ void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
     for (uint32_t t = 0; event->kind == RF_EV_VIEW && t < event->as.view->n_tables; t++) {
         const struct rf_table *table = &event->as.view->tables[t];
         rf_sim_store_set_layout(node->store, machine, table->id, table->layout,
-                                table->next != NULL);
+                                table->side[1].serving != NULL);
     }
     rf_sim_push(sim, node, machine, event);
 }

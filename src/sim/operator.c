@@ -236,8 +236,8 @@ static void read_shape(const struct rf_sim *sim, const struct rf_sim_node *node,
     } else if (sim->options.regions) {
         memcpy(ret_shape, sim->regions.shape, RF_SIM_SHAPE_SIZE);
     } else {
-        snprintf(ret_shape, RF_SIM_SHAPE_SIZE, "%u%u%u", sim->table.n % 10u,
-                 sim->table.write_quorum % 10u, sim->table.read_quorum % 10u);
+        snprintf(ret_shape, RF_SIM_SHAPE_SIZE, "%u%u%u", sim->table.side[0].copies % 10u,
+                 sim->table.side[0].write_quorum % 10u, sim->table.side[0].read_quorum % 10u);
     }
 }
 
@@ -288,8 +288,8 @@ static void give_shape(struct rf_sim *sim, struct rf_sim_node *node, const char 
         rf_sim_take_regions(sim, shape, &named);
     }
     read_shape(sim, node, was);
-    if (!rf_map_lacks_room(map, &named, (uint32_t)(shape[0] - '0'), &table.regions, table.n,
-                           &shortage)) {
+    if (!rf_map_lacks_room(map, &named, (uint32_t)(shape[0] - '0'), &table.side[0].regions,
+                           table.side[0].copies, &shortage)) {
         define(sim, node, RF_TOPOLOGY_RESHAPE, write_definition(shape, table.restoring, next),
                write_definition(was, table.restoring, present));
     }
@@ -304,9 +304,9 @@ void rf_sim_take_region_out(struct rf_sim *sim, struct rf_sim_node *node, uint32
     shape[1 + region] = '0';
     if (!rf_map_is_moving(map)) {
         give_shape(sim, node, shape);
-    } else if (table.next_placement == NULL ||
-               rf_regions_find(&table.next_regions, rf_sim_region_id(sim, region)) !=
-                   table.next_regions.n) {
+    } else if (!table.is_reshaped ||
+               rf_regions_find(&table.side[1].regions, rf_sim_region_id(sim, region)) !=
+                   table.side[1].regions.n) {
         rf_sim_command(sim, RF_TOPOLOGY_CANCEL, 0, 0);
     }
 }

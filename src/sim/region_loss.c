@@ -37,8 +37,8 @@ static bool is_served_by_lost(const struct rf_sim *sim, const struct rf_regions 
 static bool loses_promises(const struct rf_sim *sim, uint32_t region)
 {
     struct rf_table table = rf_sim_table_in(sim, &sim->map);
-    return is_served_by_lost(sim, rf_table_regions(&table, 0), region) ||
-           is_served_by_lost(sim, rf_table_regions(&table, 1), region);
+    return is_served_by_lost(sim, &table.side[0].regions, region) ||
+           is_served_by_lost(sim, &table.side[1].regions, region);
 }
 
 bool rf_sim_may_lose_region(struct rf_sim *sim)
@@ -78,10 +78,10 @@ static void give_up(struct rf_sim *sim, struct rf_sim_node *node)
     const struct rf_view *view = rf_sim_view_of(sim, node->control);
     uint64_t              region = rf_sim_region_id(sim, sim->regions.lost);
     for (uint32_t t = 0; t < view->n_tables; t++) {
-        if (rf_map_needs_region(map, &view->tables[t].regions, region) == NULL) {
+        if (rf_map_needs_region(map, &view->tables[t].side[0].regions, region) == NULL) {
             continue;
         }
-        if (view->tables[t].regions.scope == RF_QUORUM_GLOBAL) {
+        if (view->tables[t].side[0].regions.scope == RF_QUORUM_GLOBAL) {
             rf_sim_take_region_out(sim, node, sim->regions.lost);
         }
         return;

@@ -91,14 +91,15 @@ void rf_sim_regions_init(struct rf_sim *sim)
     }
     for (bool fits = false; !fits;) {
         rf_sim_choose_shape(sim, self->shape);
-        rf_sim_take_regions(sim, self->shape, &sim->table.regions);
-        fits = sim->table.regions.n > 1 &&
-               (!self->may_be_local || sim->table.regions.scope == RF_QUORUM_LOCAL);
+        rf_sim_take_regions(sim, self->shape, &sim->table.side[0].regions);
+        fits = sim->table.side[0].regions.n > 1 &&
+               (!self->may_be_local || sim->table.side[0].regions.scope == RF_QUORUM_LOCAL);
         for (uint32_t r = 0; r < RF_SIM_REGIONS; r++) {
             fits = fits && (uint32_t)(self->shape[1 + r] - '0') <= nodes[r];
         }
     }
-    sim->table.write_quorum = sim->table.read_quorum = (uint8_t)(sim->table.n / 2 + 1);
+    sim->table.side[0].write_quorum = sim->table.side[0].read_quorum =
+        (uint8_t)(sim->table.side[0].copies / 2 + 1);
 }
 
 /* ---- Links ---------------------------------------------------------------------------------- */
@@ -140,8 +141,8 @@ bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node)
         return false;
     }
     struct rf_table table = rf_sim_table_in(sim, &sim->map);
-    return !serves_itself(sim, rf_table_regions(&table, 0), node) ||
-           !serves_itself(sim, rf_table_regions(&table, 1), node);
+    return !serves_itself(sim, &table.side[0].regions, node) ||
+           !serves_itself(sim, &table.side[1].regions, node);
 }
 
 bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)

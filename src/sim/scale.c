@@ -291,7 +291,7 @@ struct rf_sim_ring_result rf_sim_ring(uint32_t n_nodes, uint64_t seed, const cha
     uint16_t *replicas = RF_NEW_ARRAY(uint16_t, (size_t)ring->n_tokens * 3);
     rf_assert(replicas != NULL);
     start = now_ns();
-    rf_assert(rf_ok(rf_ring_place(ring, sim.table.placement, 3, replicas)));
+    rf_assert(rf_ok(rf_ring_place(ring, sim.table.side[0].placement, 3, replicas)));
     result.place_ms = (now_ns() - start) / 1e6;
     result.n_tokens = ring->n_tokens;
     result.lookup_ns = time_lookups(ring, seed);

@@ -238,9 +238,9 @@ static bool load_policies(struct rf_sim *sim)
         .layout = 1,
         .groups =
             sim->options.groups ? (struct rf_key_groups){1, 1, "/"} : (struct rf_key_groups){0},
-        .n = (uint8_t)sim->options.copies,
-        .write_quorum = write_quorum(&sim->options),
-        .read_quorum = read_quorum(&sim->options),
+        .side[0].copies = (uint8_t)sim->options.copies,
+        .side[0].write_quorum = write_quorum(&sim->options),
+        .side[0].read_quorum = read_quorum(&sim->options),
         .restoring = sim->options.restores,
         .max_ttl_ms = max_ttl_ms(&sim->options),
         .read_repair_confirm = true,
@@ -248,7 +248,7 @@ static bool load_policies(struct rf_sim *sim)
         .keeps_siblings = sim->options.siblings,
         .performs_once =
             sim->options.counters || (sim->options.siblings && sim->options.seed % 2 == 1),
-        .placement = placement,
+        .side[0].placement = placement,
     };
     if (sim->options.regions) {
         rf_sim_regions_init(sim);
@@ -301,7 +301,7 @@ void rf_sim_fini(struct rf_sim *sim)
     rf_sim_workload_fini(sim);
     rf_sim_restore_fini(sim);
     rf_sim_operator_fini(sim);
-    rf_mem_free(sim->table.placement);
+    rf_mem_free(sim->table.side[0].placement);
     rf_mem_free(sim->compaction);
     rf_mem_free(sim->conflict);
     rf_mem_free(sim->shown);
@@ -378,7 +378,7 @@ static bool rows_equal(const struct rf_row *a, const struct rf_row *b)
 void rf_sim_read_key(struct rf_sim *sim, uint32_t k)
 {
     bool rebuilds = sim->options.scenario == RF_SIM_ROT &&
-                    (sim->table.read_quorum == sim->options.copies || sim->options.regions);
+                    (sim->table.side[0].read_quorum == sim->options.copies || sim->options.regions);
     uint32_t attempts = rebuilds ? REBUILT_ATTEMPTS : READ_ATTEMPTS;
     bool     done = false;
     for (uint32_t attempt = 0; attempt < attempts && !done; attempt++) {
@@ -720,8 +720,8 @@ static void begin(struct rf_sim *sim)
 /* No plugin may fail, whatever happens to the cluster. */
 static void check_plugins(struct rf_sim *sim)
 {
-    const struct rf_plugin_use *uses[] = {sim->table.placement, sim->compaction, sim->conflict,
-                                          sim->shown};
+    const struct rf_plugin_use *uses[] = {sim->table.side[0].placement, sim->compaction,
+                                          sim->conflict, sim->shown};
     for (uint32_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
         for (uint32_t o = 0; uses[i] != NULL && o < RF_OPERATIONS; o++) {
             if (atomic_load(&uses[i]->failures[o]) != 0) {

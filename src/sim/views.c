@@ -19,50 +19,46 @@ static uint64_t members_digest(const struct rf_control *control)
 
 /* A definition has three digits: n, write quorum, read quorum. With regions it has an `x`, the copies in each, and the quorum: `L`, `G`
  * or the number of the home. An `r` follows while the table is restoring. */
-static void take_shape(const struct rf_sim *sim, const struct rf_blob *text, struct rf_table *table)
+static struct rf_side side_of(const struct rf_sim *sim, const struct rf_blob *text)
 {
-    table->restoring = text->data[text->size - 1] == 'r';
-    table->regions = (struct rf_regions){0};
+    struct rf_side side = sim->table.side[0];
+    side.regions = (struct rf_regions){0};
     if (text->data[0] == 'x') {
-        rf_sim_take_regions(sim, (const char *)text->data, &table->regions);
-        return;
+        rf_sim_take_regions(sim, (const char *)text->data, &side.regions);
+        return side;
     }
-    table->n = (uint8_t)(text->data[0] - '0');
-    table->write_quorum = (uint8_t)(text->data[1] - '0');
-    table->read_quorum = (uint8_t)(text->data[2] - '0');
+    side.copies = (uint8_t)(text->data[0] - '0');
+    side.write_quorum = (uint8_t)(text->data[1] - '0');
+    side.read_quorum = (uint8_t)(text->data[2] - '0');
+    return side;
 }
 
 struct rf_table rf_sim_table_in(const struct rf_sim *sim, const struct rf_map *map)
 {
     const struct rf_map_table *defined = rf_map_table(map, sim->table.name);
-    struct rf_table            table = sim->table, next = sim->table;
+    struct rf_table            table = sim->table;
     if (defined != NULL) {
-        take_shape(sim, defined->text, &table);
+        table.restoring = defined->text->data[defined->text->size - 1] == 'r';
+        table.side[0] = side_of(sim, defined->text);
     }
-    if (defined != NULL && defined->next != NULL) {
-        take_shape(sim, defined->next, &next);
-        table.next_copies = next.n;
-        table.next_write_quorum = next.write_quorum;
-        table.next_read_quorum = next.read_quorum;
-        table.next_regions = next.regions;
-        table.next_placement = table.placement;
-    }
+    table.is_reshaped = defined != NULL && defined->next != NULL;
+    table.side[1] = table.is_reshaped ? side_of(sim, defined->next) : table.side[0];
     return table;
 }
 
 static struct rf_table neighbour(const struct rf_sim *sim, uint64_t id)
 {
-    uint8_t quorum = (uint8_t)(sim->table.n / 2 + 1);
+    uint8_t quorum = (uint8_t)(sim->table.side[0].copies / 2 + 1);
     return (struct rf_table){.id = id,
                              .name = {id == RF_SIM_VOLATILE ? 'u' : 'v'},
                              .layout = 1,
-                             .n = sim->table.n,
-                             .write_quorum = quorum,
-                             .read_quorum = quorum,
+                             .side[0].copies = sim->table.side[0].copies,
+                             .side[0].write_quorum = quorum,
+                             .side[0].read_quorum = quorum,
                              .read_repair_confirm = true,
                              .is_volatile = id == RF_SIM_VOLATILE,
                              .tombstone_grace_ms = RF_SIM_NEIGHBOUR_GRACE_MS,
-                             .placement = sim->table.placement};
+                             .side[0].placement = sim->table.side[0].placement};
 }
 
 static struct rf_view *build_view(const struct rf_sim *sim, const struct rf_control *control)

@@ -386,15 +386,16 @@ static inline void take_shape(const struct rf_map *map, struct rf_table *table)
 {
     const struct rf_map_table *defined = rf_map_table(map, "t");
     if (defined != NULL) {
-        table->n = (uint8_t)(defined->text->data[0] - '0');
-        table->write_quorum = (uint8_t)(defined->text->data[1] - '0');
-        table->read_quorum = (uint8_t)(defined->text->data[2] - '0');
+        table->side[0].copies = (uint8_t)(defined->text->data[0] - '0');
+        table->side[0].write_quorum = (uint8_t)(defined->text->data[1] - '0');
+        table->side[0].read_quorum = (uint8_t)(defined->text->data[2] - '0');
     }
     if (defined != NULL && defined->next != NULL) {
-        table->next_placement = table->placement;
-        table->next_copies = (uint8_t)(defined->next->data[0] - '0');
-        table->next_write_quorum = (uint8_t)(defined->next->data[1] - '0');
-        table->next_read_quorum = (uint8_t)(defined->next->data[2] - '0');
+        table->is_reshaped = true;
+        table->side[1].placement = table->side[0].placement;
+        table->side[1].copies = (uint8_t)(defined->next->data[0] - '0');
+        table->side[1].write_quorum = (uint8_t)(defined->next->data[1] - '0');
+        table->side[1].read_quorum = (uint8_t)(defined->next->data[2] - '0');
     }
 }
 
@@ -403,15 +404,15 @@ static inline void build_view(struct bench *bench, const struct rf_control *cont
     struct rf_table tables[TABLES_MAX];
     struct rf_table table = {.id = TABLE,
                              .name = "t",
-                             .n = bench->copies,
-                             .write_quorum =
+                             .side[0].copies = bench->copies,
+                             .side[0].write_quorum =
                                  bench->writes_all ? bench->copies : bench->copies / 2 + 1,
-                             .read_quorum = bench->copies / 2 + 1,
+                             .side[0].read_quorum = bench->copies / 2 + 1,
                              .keeps_siblings = bench->siblings,
                              .restoring = bench->restoring,
                              .tombstone_grace_ms = GRACE_MS};
-    table.placement = &bench->plugin;
-    table.regions = bench->regions;
+    table.side[0].placement = &bench->plugin;
+    table.side[0].regions = bench->regions;
     table.groups = (struct rf_key_groups){bench->n_groups != 0, 1, "/"};
     take_shape(rf_control_map(control), &table);
     for (uint32_t t = 0; t < bench->n_tables; t++) {
@@ -575,7 +576,7 @@ static inline void write_row(struct bench *bench, uint32_t i, uint32_t nodes, st
     }
     const uint16_t *replicas =
         rf_view_replicas(bench->view, &bench->view->tables[0], token_of(bench, row.key));
-    for (uint32_t r = 0; r < bench->view->tables[0].n_placed; r++) {
+    for (uint32_t r = 0; r < bench->view->tables[0].side[0].n_serving; r++) {
         uint64_t id = bench->view->ring->members[replicas[r]].node;
         uint32_t node = (uint32_t)(id >> 12) - 1;
         if ((nodes >> node & 1) != 0) {
@@ -682,7 +683,7 @@ static inline uint32_t count_differences(const struct bench *bench)
             uint64_t             token = token_of(bench, row->key);
             const uint16_t      *replicas =
                 rf_view_replicas(bench->view, &bench->view->tables[0], token);
-            for (uint32_t r = 0; r < bench->view->tables[0].n_placed; r++) {
+            for (uint32_t r = 0; r < bench->view->tables[0].side[0].n_serving; r++) {
                 uint64_t            id = bench->view->ring->members[replicas[r]].node;
                 const struct store *other = &bench->stores[(id >> 12) - 1];
                 uint32_t            at = seek(other, token, row->key);

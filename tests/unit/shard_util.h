@@ -44,11 +44,11 @@ static inline struct rf_table test_table(uint64_t id)
 {
     return (struct rf_table){.id = id,
                              .name = "default",
-                             .n = 3,
-                             .write_quorum = 2,
-                             .read_quorum = 2,
+                             .side[0].copies = 3,
+                             .side[0].write_quorum = 2,
+                             .side[0].read_quorum = 2,
                              .read_repair_confirm = true,
-                             .placement = &test_placement};
+                             .side[0].placement = &test_placement};
 }
 
 /* The configuration that most tests start from. */

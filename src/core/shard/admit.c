@@ -13,7 +13,7 @@ static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_cl
     if (op->conditional && rf_table_is_local(table)) {
         return RF_QUORUM_IS_LOCAL;
     }
-    return table->replicas == NULL ? RF_QUORUM_UNAVAILABLE : RF_OK;
+    return table->side[0].serving == NULL ? RF_QUORUM_UNAVAILABLE : RF_OK;
 }
 
 /* Why the request gets no slot; RF_OK: it may have one. */
@@ -46,9 +46,9 @@ static void refuse(struct rf_shard *shard, const struct rf_client_op *op,
 /* A backup meets every write quorum, also where strong reads do not. */
 static uint32_t backup_quorum(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    uint32_t write = rf_write_quorum(table, group);
-    uint32_t read = rf_read_quorum(table, group);
-    uint32_t meeting = write < n ? n - write + 1 : 1;
+    uint32_t write = table->side[group].write_quorum;
+    uint32_t read = table->side[group].read_quorum;
+    uint32_t meeting = rf_meeting(n, write);
     uint32_t quorum = read > meeting ? read : meeting;
     return quorum > n ? n : quorum;
 }
@@ -65,10 +65,10 @@ static uint8_t quorum_of(const struct rf_slot *slot, uint32_t group)
     }
     if (op->kind == RF_CLIENT_LIST) {
         return (uint8_t)(op->list.for_backup ? backup_quorum(slot->table, group, n)
-                                             : rf_read_quorum(slot->table, group));
+                                             : slot->table->side[group].read_quorum);
     }
-    uint32_t quorum = op->kind != RF_CLIENT_GET ? rf_write_quorum(slot->table, group)
-                      : op->strong              ? rf_read_quorum(slot->table, group)
+    uint32_t quorum = op->kind != RF_CLIENT_GET ? slot->table->side[group].write_quorum
+                      : op->strong              ? slot->table->side[group].read_quorum
                                                 : 1;
     if (op->quorum != 0) { /* the client has counted the copies before the change */
         quorum = group != 0 && op->quorum > n ? n : op->quorum;
@@ -92,7 +92,7 @@ static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot
         rf_view_owners(table, position, ret_owners);
         return;
     }
-    if (slot->ops == &rf_read_one_ops && !slot->looks_far && table->near != table->replicas) {
+    if (slot->ops == &rf_read_one_ops && !slot->looks_far && table->is_served_far) {
         rf_view_near(table, position, ret_owners);
         for (uint32_t i = 0; i < ret_owners->n; i++) {
             if (is_askable(shard, ret_owners->members[i])) {
@@ -210,7 +210,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
         refuse(shard, op, table, refused == RF_OK ? RF_OVERLOADED : refused);
         return;
     }
-    rf_assert(table != NULL && table->replicas != NULL);
+    rf_assert(table != NULL && table->side[0].serving != NULL);
     slot->ops = ops_of(op, table);
     slot->op = *op;
     rf_blob_take(op->row.blob);

@@ -85,7 +85,7 @@ void rf_forward_write(struct rf_shard *shard, struct rf_slot *slot)
     const struct rf_table *table = slot->table;
     const struct rf_ring  *ring = slot->view->ring;
     struct rf_owners       owners;
-    if (table->replicas == table->all[0].rows && table->next == table->all[1].rows) {
+    if (!table->has_far_owners) {
         return;
     }
     rf_view_owners(table, rf_ring_find(ring, slot->token), &owners);

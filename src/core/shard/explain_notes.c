@@ -59,7 +59,7 @@ struct rf_explain *rf_explain_new(struct rf_shard *shard, const struct rf_table 
         .token = token,
         .started_us = shard->now.mono_us,
         .attempts = 1,
-        .n = table->replicas == NULL ? 0 : table->n_placed,
+        .n = table->side[0].serving == NULL ? 0 : table->side[0].n_serving,
         .slot = slot,
     };
     for (uint32_t r = 0; r < explain->n; r++) {

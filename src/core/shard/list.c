@@ -77,7 +77,7 @@ static uint64_t narrow_end(struct rf_slot *slot)
     if (slot->op.list.page.order.ranged) {
         return slot->token;
     }
-    if (slot->table->next == NULL && slot->n == slot->view->ring->n_owners) {
+    if (slot->table->side[1].serving == NULL && slot->n == slot->view->ring->n_owners) {
         return UINT64_MAX; /* every owner has every range */
     }
     uint64_t last = find_range(slot, slot->token, &owners);

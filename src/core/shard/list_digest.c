@@ -123,7 +123,7 @@ void rf_list_digests_make(const struct rf_shard *shard, const struct rf_service 
     struct rf_row   row;
     bool            good = true;
     if (service->digests == RF_DIGESTS_NONE || rest.size == 0 || making.table == NULL ||
-        making.table->replicas == NULL) {
+        making.table->side[0].serving == NULL) {
         return;
     }
     rf_blob_begin(&making.rows);

@@ -63,7 +63,7 @@ static void ask_next(struct rf_shard *shard, struct rf_slot *slot)
     if (ask_best(shard, slot) || rf_slot_has(slot, RF_REPLICA_ASKED)) {
         return;
     }
-    if (!slot->may_start_again && !slot->looks_far && slot->table->near != slot->table->replicas) {
+    if (!slot->may_start_again && !slot->looks_far && slot->table->is_served_far) {
         slot->looks_far = slot->may_start_again = true;
     }
     if (!rf_slot_start_again(shard, slot)) {

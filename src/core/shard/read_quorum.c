@@ -204,10 +204,10 @@ static bool has_decided(const struct rf_slot *slot, const struct tally *tally, u
         return false;
     }
     bool agree = tally->holders.in[group] == tally->answers.in[group];
-    if (agree && needed + rf_write_quorum(table, group) > n) {
+    if (agree && needed + table->side[group].write_quorum > n) {
         return true;
     }
-    if (!table->read_repair_confirm || needed < rf_read_quorum(table, group)) {
+    if (!table->read_repair_confirm || needed < table->side[group].read_quorum) {
         return true;
     }
     return tally->holders.in[group] >= rf_shown_by(table, group, n);

@@ -218,7 +218,7 @@ static uint8_t own_groups(const struct rf_shard *shard, const struct rf_table *t
 static bool is_misdirected(const struct rf_shard *shard, const struct rf_table *table,
                            const struct rf_message *message)
 {
-    return message->mode == RF_WRITE_HINTED && table->replicas != NULL &&
+    return message->mode == RF_WRITE_HINTED && table->side[0].serving != NULL &&
            own_groups(shard, table, message->row.key) == 0;
 }
 
@@ -228,7 +228,7 @@ static bool is_repair_of_arriving(const struct rf_shard *shard, const struct rf_
                                   const struct rf_message *message)
 {
     return message->kind == RF_MSG_WRITE && message->mode == RF_APPLY_REPAIR &&
-           table->replicas != NULL && message->layout == table->layout &&
+           table->side[0].serving != NULL && message->layout == table->layout &&
            own_groups(shard, table, message->row.key) == RF_OWNER_AFTER;
 }
 

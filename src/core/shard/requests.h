@@ -79,8 +79,8 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
  * (D9), and the next write compares its version with W or fewer. With 2W <= N writes promise no order. */
 static inline uint32_t rf_informed(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    uint32_t read = rf_read_quorum(table, group);
-    uint32_t write = rf_write_quorum(table, group);
+    uint32_t read = table->side[group].read_quorum;
+    uint32_t write = table->side[group].write_quorum;
     uint32_t least = write < read && 2 * write > n ? write : read;
     return least < n ? least : n;
 }
@@ -89,8 +89,8 @@ static inline uint32_t rf_informed(const struct rf_table *table, uint32_t group,
  * after one of them has lost its disk and has copied the rows of others. */
 static inline uint32_t rf_shown_by(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    uint32_t read = rf_read_quorum(table, group);
-    uint32_t write = rf_write_quorum(table, group);
+    uint32_t read = table->side[group].read_quorum;
+    uint32_t write = table->side[group].write_quorum;
     uint32_t copied = write < read ? write : read;
     uint32_t informing = n - rf_informed(table, group, n) + 1;
     copied = copied < n ? copied : n;

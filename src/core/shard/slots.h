@@ -255,8 +255,8 @@ static inline struct rf_counts rf_quorum(const struct rf_slot *slot, rf_quorum_o
 static inline bool rf_slot_is_weak(const struct rf_slot *slot)
 {
     return !slot->op.keyed &&
-           (slot->needed.in[0] < rf_write_quorum(slot->table, 0) ||
-            (slot->size.in[1] != 0 && slot->needed.in[1] < rf_write_quorum(slot->table, 1)));
+           (slot->needed.in[0] < slot->table->side[0].write_quorum ||
+            (slot->size.in[1] != 0 && slot->needed.in[1] < slot->table->side[1].write_quorum));
 }
 
 /* A replica that is arriving may lack rows, and have some that were deleted since. It is asked as a member of its group,

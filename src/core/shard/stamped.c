@@ -18,7 +18,7 @@ uint64_t rf_shard_stamp_time_us(const struct rf_shard *shard, const struct rf_ta
 {
     uint64_t hybrid_us = rf_hlc_us_above(shard->clock.last);
     /* Replicas forget their votes when a change of owners ends, so stamps that are under way then could end as unknown. */
-    if (!rf_table_takes_stamps(table) || table->next != NULL ||
+    if (!rf_table_takes_stamps(table) || table->side[1].serving != NULL ||
         rf_idem_window_ms(shard, table) < WINDOW_MIN_MS ||
         rf_shard_clock(shard) != RF_CLOCK_RIGHT ||
         hybrid_us > wall_us + 1000 * shard->config.max_ahead_ms) {

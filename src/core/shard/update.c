@@ -35,8 +35,7 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc)
  * read may show a write that only two owners have. */
 static uint32_t informed_by(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    uint32_t quorum = rf_write_quorum(table, group);
-    uint32_t acknowledged = quorum < n ? n - quorum + 1 : 1;
+    uint32_t acknowledged = rf_meeting(n, table->side[group].write_quorum);
     uint32_t shown = rf_informed(table, group, n);
     return acknowledged > shown ? acknowledged : shown;
 }

@@ -67,8 +67,8 @@ static bool stamp(struct rf_shard *shard, struct rf_slot *slot)
  * go back in time anyhow, while a write is under way. */
 static bool is_ordered_among(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    return table->read_repair_confirm && 2 * rf_write_quorum(table, group) > n &&
-           2 * rf_read_quorum(table, group) > n;
+    return table->read_repair_confirm && 2 * table->side[group].write_quorum > n &&
+           2 * table->side[group].read_quorum > n;
 }
 
 static bool is_ordered(const struct rf_slot *slot)
@@ -79,8 +79,8 @@ static bool is_ordered(const struct rf_slot *slot)
 
 bool rf_table_takes_stamps(const struct rf_table *table)
 {
-    return !table->keeps_siblings && is_ordered_among(table, 0, table->n_placed) &&
-           (table->next == NULL || is_ordered_among(table, 1, table->n_next));
+    return !table->keeps_siblings && is_ordered_among(table, 0, table->side[0].n_serving) &&
+           (table->side[1].serving == NULL || is_ordered_among(table, 1, table->side[1].n_serving));
 }
 
 /* Can a strong read have shown the first stamp? Only if rf_shown_by replicas may hold it, among the owners before a change or
@@ -110,8 +110,8 @@ static bool is_acknowledged_if_shown(const struct rf_slot *slot)
     struct rf_counts shown = rf_quorum(slot, rf_shown_by);
     bool             alike =
         slot->size.in[1] == 0 || (slot->size.in[1] == slot->n && shown.in[1] == shown.in[0] &&
-                                  rf_write_quorum(slot->table, 1) <= shown.in[1]);
-    return alike && slot->size.in[0] == slot->n && rf_write_quorum(slot->table, 0) <= shown.in[0];
+                                  slot->table->side[1].write_quorum <= shown.in[1]);
+    return alike && slot->size.in[0] == slot->n && slot->table->side[0].write_quorum <= shown.in[0];
 }
 
 /* May replicas store the first stamp without a round of comparison? They may if their answers will prove whether a read can
@@ -136,10 +136,10 @@ bool rf_write_may_store_at_once(const struct rf_shard *shard, const struct rf_sl
  * acknowledged version. If 2W <= N, nothing is promised, and one answer is enough. */
 static uint32_t compared_by(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    uint32_t quorum = rf_write_quorum(table, group);
+    uint32_t quorum = table->side[group].write_quorum;
     quorum = quorum < n ? quorum : n;
     uint32_t answers = is_ordered_among(table, group, n) ? rf_informed(table, group, n)
-                       : 2 * quorum > n                  ? n - quorum + 1
+                       : 2 * quorum > n                  ? rf_meeting(n, quorum)
                                                          : 1;
     rf_assert(answers >= 1 && answers <= n);
     return answers;
@@ -157,7 +157,7 @@ static bool is_compared(const struct rf_slot *slot)
 
 static uint32_t write_quorum(const struct rf_table *table, uint32_t group, uint32_t n)
 {
-    return n == 0 ? 0 : rf_write_quorum(table, group);
+    return n == 0 ? 0 : table->side[group].write_quorum;
 }
 
 /* Has the write succeeded? Once W replicas have acknowledged it, a replica that refused it because of a newer version

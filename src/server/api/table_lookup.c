@@ -52,7 +52,7 @@ const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_r
         item->rc = RF_QUORUM_UNAVAILABLE;
         snprintf(item->detail, sizeof(item->detail), "%s", RF_NO_OWNER);
         return NULL;
-    } else if (table->replicas == NULL && table->misplaced) {
+    } else if (table->side[0].serving == NULL && table->misplaced) {
         item->rc = RF_QUORUM_UNAVAILABLE;
         snprintf(item->detail, sizeof(item->detail), "%s", RF_MISPLACED);
         item->elsewhere = true;

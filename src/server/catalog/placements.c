@@ -30,8 +30,9 @@ static void name_copy(const struct rf_server_table *table, char ret_name[NAME_SI
 
 bool rf_placements_has_right_one(const struct rf_server_table *table)
 {
-    return table->view.placement != NULL &&
-           rf_places_fit(table->places, table->fingerprint, table->view.placement->content_hash);
+    return table->view.side[0].placement != NULL &&
+           rf_places_fit(table->places, table->fingerprint,
+                         table->view.side[0].placement->content_hash);
 }
 
 bool rf_placements_load(struct rf_catalog *catalog, const struct rf_server_table *table,
@@ -82,8 +83,8 @@ static void keep_if_missing(const struct rf_catalog *catalog, struct rf_server_t
         (table->places % 2 != 0 && rf_tables_is_shipped(table->config.placement.plugin))) {
         return;
     }
-    table->is_kept =
-        rf_placements_keep(catalog, table, rf_versions_find(catalog, table->view.placement), why);
+    table->is_kept = rf_placements_keep(
+        catalog, table, rf_versions_find(catalog, table->view.side[0].placement), why);
     if (!table->is_kept) {
         rf_log(RF_LOG_WARN, "placement_not_kept",
                "table=%s text=\"%s; the next start uses the file in plugins.dir\"",

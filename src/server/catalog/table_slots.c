@@ -86,7 +86,7 @@ static void share(struct rf_plugin_use *present, struct rf_plugin_use **use)
 static void share_plugins(const struct rf_server_table *present, struct rf_server_table *table)
 {
     if (present != NULL) {
-        share(present->view.placement, &table->view.placement);
+        share(present->view.side[0].placement, &table->view.side[0].placement);
         share(present->policy.conflict, &table->policy.conflict);
         share(present->policy.compaction, &table->policy.compaction);
         table->view.conflict = table->policy.conflict;
@@ -130,7 +130,7 @@ void rf_server_table_drop(struct rf_server_table *table)
     if (table == NULL || atomic_fetch_sub_explicit(&table->refs, 1, memory_order_acq_rel) != 1) {
         return;
     }
-    rf_plugin_use_drop(table->view.placement);
+    rf_plugin_use_drop(table->view.side[0].placement);
     rf_plugin_use_drop(table->policy.conflict);
     rf_plugin_use_drop(table->policy.compaction);
     rf_engine_drop(table->policy.storage);

@@ -103,9 +103,11 @@ static void join_plugins(struct rf_catalog *catalog, struct rf_server_table *tab
                          struct rf_problems *problems)
 {
     const struct rf_table_config *config = &table->config;
-    table->view.placement = take_plugin(catalog, table, RF_KIND_PLACEMENT, &config->placement,
-                                        document, fixed, problems);
-    table->places = table->view.placement == NULL ? 0 : rf_ring_fingerprint(table->view.placement);
+    table->view.side[0].placement = take_plugin(catalog, table, RF_KIND_PLACEMENT,
+                                                &config->placement, document, fixed, problems);
+    table->places = table->view.side[0].placement == NULL
+                        ? 0
+                        : rf_ring_fingerprint(table->view.side[0].placement);
     table->fingerprint = table->places;
     if (table->places != 0) {
         rf_fixed_put_places(fixed, config, table->places);
@@ -179,10 +181,10 @@ static void fill_view(const struct rf_catalog *catalog, struct rf_server_table *
     table->view = (struct rf_table){
         .id = rf_table_id(config->table, incarnation),
         .groups = config->groups,
-        .regions = config->regions,
-        .n = (uint8_t)config->n,
-        .write_quorum = (uint8_t)config->write_quorum,
-        .read_quorum = (uint8_t)config->read_quorum,
+        .side[0].regions = config->regions,
+        .side[0].copies = (uint8_t)config->n,
+        .side[0].write_quorum = (uint8_t)config->write_quorum,
+        .side[0].read_quorum = (uint8_t)config->read_quorum,
         .default_strong = config->default_consistency == 1,
         .read_repair_confirm = config->read_repair == 0,
         .restoring = rf_is_restoring(&config->restoring),
@@ -324,8 +326,8 @@ void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_tabl
 
 void rf_tables_set_places(struct rf_server_table *table, uint64_t places)
 {
-    if (table->view.placement != NULL &&
-        !rf_places_fit(places, table->fingerprint, table->view.placement->content_hash) &&
+    if (table->view.side[0].placement != NULL &&
+        !rf_places_fit(places, table->fingerprint, table->view.side[0].placement->content_hash) &&
         table->problem[0] == 0) {
         snprintf(
             table->problem, sizeof(table->problem),

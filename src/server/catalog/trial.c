@@ -171,14 +171,15 @@ static enum rf_rc place_anew(struct rf_plugin_trial *trial, const struct rf_serv
 {
     struct rf_table wanted = table->view;
     struct rf_view *view = NULL;
-    wanted.placement = use;
+    wanted.side[0].placement = use;
     if (!rf_ok(rf_view_build(trial->view->ring, trial->view->epoch, &wanted, 1, NULL, &view))) {
         return refuse(trial, RF_NO_MEMORY, "out of memory");
     }
     const struct rf_table *anew = &view->tables[0];
-    *ret_alike = placed == NULL ||
-                 (has_same_rows(view, placed->all[0].rows, anew->all[0].rows, anew->all[0].n) &&
-                  has_same_rows(view, placed->all[1].rows, anew->all[1].rows, anew->all[1].n));
+    *ret_alike = placed == NULL || (has_same_rows(view, placed->side[0].all.rows,
+                                                  anew->side[0].all.rows, anew->side[0].all.n) &&
+                                    has_same_rows(view, placed->side[1].all.rows,
+                                                  anew->side[1].all.rows, anew->side[1].all.n));
     rf_view_drop(view);
     return RF_OK;
 }
@@ -226,7 +227,8 @@ static enum rf_rc try_placement(struct rf_plugin_trial *trial, const struct rf_t
     if (fits && alike) {
         return add_swap(trial, table);
     }
-    if (placed->misplaced || table->fingerprint == 0 || rf_guard_is_off(table->view.placement)) {
+    if (placed->misplaced || table->fingerprint == 0 ||
+        rf_guard_is_off(table->view.side[0].placement)) {
         return refuse(
             trial, RF_CONFLICT,
             "the rows of the table '%s' would have to move, and the version that finds them has failed: "
@@ -241,8 +243,9 @@ static bool has_version(const struct rf_plugin_trial *trial, const struct rf_ser
     uint32_t                    kind = trial->plugin->notes.note.kind;
     const struct rf_plugin_use *use = kind == RF_KIND_COMPACTION ? table->policy.compaction
                                       : kind == RF_KIND_CONFLICT ? table->policy.conflict
-                                      : rf_placements_has_right_one(table) ? table->view.placement
-                                                                           : NULL;
+                                      : rf_placements_has_right_one(table)
+                                          ? table->view.side[0].placement
+                                          : NULL;
     return use != NULL && use->ops == &trial->plugin->ops;
 }
 
@@ -361,9 +364,9 @@ struct rf_view *rf_plugin_trial_plan(const struct rf_plugin_trial *trial)
     }
     for (uint32_t i = 0; i < n; i++) {
         tables[i] = rf_plugin_trial_moves(trial)[i].table->view;
-        tables[i].next_placement = rf_plugin_trial_moves(trial)[i].use;
-        tables[i].next_copies = tables[i].n;
-        tables[i].next_regions = tables[i].regions;
+        tables[i].is_reshaped = true;
+        tables[i].side[1] = tables[i].side[0];
+        tables[i].side[1].placement = rf_plugin_trial_moves(trial)[i].use;
     }
     (void)rf_view_build(trial->view->ring, trial->view->epoch, tables, n, NULL, &view).rc;
     rf_mem_free(tables);
@@ -390,9 +393,9 @@ static bool write_copies(struct rf_plugin_trial *trial)
     bool                                 written = true;
     for (uint32_t i = 0; i < rf_plugin_trial_n_moves(trial) && written; i++) {
         const struct rf_server_table *table = rf_plugin_trial_moves(trial)[i].table;
-        written =
-            rf_placements_keep(trial->catalog, table,
-                               rf_versions_find(trial->catalog, table->view.placement), trial->why);
+        written = rf_placements_keep(
+            trial->catalog, table, rf_versions_find(trial->catalog, table->view.side[0].placement),
+            trial->why);
     }
     for (size_t i = 0; i < trial->swaps.size / sizeof(struct rf_server_table *) && written; i++) {
         written = rf_placements_keep(trial->catalog, swaps[i], trial->plugin, trial->why);

@@ -77,7 +77,7 @@ static bool has_table(const struct rf_catalog *catalog, const struct rf_plugin *
 {
     const struct rf_server_table *table = NULL;
     for (uint32_t at = 0; (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
-        if (calls(table->view.placement, plugin) || calls(table->policy.conflict, plugin) ||
+        if (calls(table->view.side[0].placement, plugin) || calls(table->policy.conflict, plugin) ||
             calls(table->policy.compaction, plugin) ||
             (table->policy.storage != NULL && calls(table->policy.storage->use, plugin))) {
             return true;

@@ -101,13 +101,8 @@ static int by_name(const void *a, const void *b)
 /* As requests see the table while it changes. False: this node cannot place it after the step; others serve it. */
 static bool fill_next(const struct rf_server_table *next, struct rf_table *table)
 {
-    if (next != NULL) {
-        table->next_placement = next->view.placement;
-        table->next_regions = next->view.regions;
-        table->next_copies = next->view.n;
-        table->next_write_quorum = next->view.write_quorum;
-        table->next_read_quorum = next->view.read_quorum;
-    }
+    table->is_reshaped = next != NULL;
+    table->side[1] = next != NULL ? next->view.side[0] : table->side[0];
     return next == NULL || next->problem[0] == 0;
 }
 
@@ -147,9 +142,9 @@ void rf_list_tables(struct rf_control_host *host)
     for (uint32_t t = 0; host->view != NULL && t < host->n_tables && n_before != 0; t++) {
         const struct rf_table *last = rf_view_table_by_id(host->view, host->tables[t].id);
         host->tables[t].misplaced =
-            last != NULL && last->misplaced &&
-            is_same_file(last->placement, host->tables[t].placement) &&
-            is_same_file(last->next_placement, host->tables[t].next_placement);
+            last != NULL && last->misplaced && last->is_reshaped == host->tables[t].is_reshaped &&
+            is_same_file(last->side[0].placement, host->tables[t].side[0].placement) &&
+            is_same_file(last->side[1].placement, host->tables[t].side[1].placement);
     }
 }
 

@@ -111,8 +111,8 @@ static void disable_placements(struct rf_control_host *host, const struct rf_vie
             "table=%s plugin=%s text=\"the placement plugin failed, or chose a node that it was not "
             "shown, or one twice; it is not asked again before `ringfort plugin enable`, a new version or a restart. %s\"",
             table->name, placement_of(host->base.server, table->name),
-            table->replicas != NULL ? "The table keeps the replicas agreed on last"
-                                    : "The table has no replicas and is not served");
+            table->side[0].serving != NULL ? "The table keeps the replicas agreed on last"
+                                           : "The table has no replicas and is not served");
     }
 }
 

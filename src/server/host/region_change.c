@@ -13,7 +13,7 @@ static void tell_shortage(const struct rf_map *map, const struct rf_table *table
     struct rf_slice region = rf_map_region_name(map, shortage.region);
     bool            begins = rf_map_region_owners(map, shortage.region).now == 0;
     char            place[RF_NAME_MAX + 8] = "";
-    if (shortage.region != 0 || table->regions.n != 0) {
+    if (shortage.region != 0 || table->side[0].regions.n != 0) {
         snprintf(place, sizeof(place), " in %.*s", NAME(region));
     }
     snprintf(ret_why, 320, "the table '%s' has %u copies of each key%s, and %u node%s would %s; %s",
@@ -32,7 +32,7 @@ bool rf_region_lacks_owners(const struct rf_control_host *host, const struct rf_
     ret_why[0] = 0;
     for (uint32_t t = 0; t < host->n_tables; t++) {
         const struct rf_table *table = &host->tables[t];
-        if (rf_map_lacks_owners(map, &table->regions, table->n, &shortage)) {
+        if (rf_map_lacks_owners(map, &table->side[0].regions, table->side[0].copies, &shortage)) {
             tell_shortage(map, table, shortage, ret_why);
             return true;
         }

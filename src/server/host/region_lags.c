@@ -25,8 +25,8 @@ void rf_region_lags_encode(const struct rf_control_host *host, struct rf_buf *bo
     struct rf_buf lags = {0};
     for (uint32_t t = 0; t < host->n_tables; t++) {
         const struct rf_table *table = &host->tables[t];
-        for (uint32_t r = 0; r < table->regions.n; r++) {
-            struct lag lag = {.region = table->regions.ids[r]};
+        for (uint32_t r = 0; r < table->side[0].regions.n; r++) {
+            struct lag lag = {.region = table->side[0].regions.ids[r]};
             if (rf_control_region_equal(host->control, table->id, r, &lag.equal_ms)) {
                 keep_worst(&lags, lag);
             }

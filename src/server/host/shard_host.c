@@ -464,7 +464,7 @@ static bool run_event(struct rf_task *task, struct rf_thread *thread)
     struct rf_shard_host *host = rf_shard_host_of(thread);
     for (uint32_t t = 0; event->kind == RF_EV_VIEW && t < event->as.view->n_tables; t++) {
         const struct rf_table *table = &event->as.view->tables[t];
-        rf_store_set_layout(host->store, table->id, table->layout, table->next != NULL);
+        rf_store_set_layout(host->store, table->id, table->layout, table->side[1].serving != NULL);
     }
     if (event->kind == RF_EV_ALIVE && event->as.peer.up) {
         rf_link_seen(host, event->as.peer.node);

@@ -47,7 +47,8 @@ static uint32_t most_copies(const struct rf_control_host *host)
     uint32_t most = 0;
     for (uint32_t t = 0; t < host->n_tables; t++) {
         const struct rf_table *table = &host->tables[t];
-        most = table->regions.n == 0 && table->n > most ? table->n : most;
+        most = table->side[0].regions.n == 0 && table->side[0].copies > most ? table->side[0].copies
+                                                                             : most;
     }
     return most;
 }

@@ -155,9 +155,11 @@ void rf_exchange_drop_ops(struct rf_exchange *exchange);
  * @param table may be NULL */
 static inline uint8_t rf_majority_for(const struct rf_table *table, bool reads)
 {
-    uint8_t majority = table == NULL ? 0 : (uint8_t)(table->n / 2 + 1);
-    return table != NULL && (reads ? table->read_quorum : table->write_quorum) < majority ? majority
-                                                                                          : 0;
+    uint8_t majority = table == NULL ? 0 : (uint8_t)(table->side[0].copies / 2 + 1);
+    return table != NULL &&
+                   (reads ? table->side[0].read_quorum : table->side[0].write_quorum) < majority
+               ? majority
+               : 0;
 }
 /* The operation becomes another one on the same item. Takes its own reference to the blob. */
 void rf_exchange_replace(struct rf_item_op *op, const struct rf_client_op *client);

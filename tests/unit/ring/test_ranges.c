@@ -37,10 +37,11 @@ static struct rf_view *make_view_moving(uint32_t n_nodes, uint8_t copies, uint32
 {
     static const struct rf_placement_ops ops = {.place = place_next};
     static struct rf_plugin_use plugin = {.ops = &ops}; /* the view holds a reference to it */
-    struct rf_table             table = {.id = 99, .name = "t", .n = copies, .placement = &plugin};
-    struct rf_member            members[NODES] = {0};
-    struct rf_ring             *ring = NULL;
-    struct rf_view             *view = NULL;
+    struct rf_table             table = {
+                    .id = 99, .name = "t", .side[0].copies = copies, .side[0].placement = &plugin};
+    struct rf_member members[NODES] = {0};
+    struct rf_ring  *ring = NULL;
+    struct rf_view  *view = NULL;
     for (uint32_t i = 0; i < n_nodes; i++) {
         members[i] = (struct rf_member){
             .node = (uint64_t)(i + 1) << 8, .state = RF_MEMBER_NORMAL, .vnodes = 16};
@@ -71,8 +72,8 @@ static bool covers(const struct rf_view *view, struct rf_slice ranges, uint64_t 
         if (token < range.first || token > range.last) {
             continue;
         }
-        assert_int_equal(table->n_placed - 1, range.n_partners);
-        for (uint32_t i = 0; i < table->n_placed; i++) {
+        assert_int_equal(table->side[0].n_serving - 1, range.n_partners);
+        for (uint32_t i = 0; i < table->side[0].n_serving; i++) {
             uint64_t owner = view->ring->members[replicas[i]].node;
             assert_true(owner == node || has_partner(&range, owner));
         }

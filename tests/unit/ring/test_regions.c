@@ -61,7 +61,7 @@ static struct rf_view *make_view(const char *region, uint32_t owners, struct rf_
         snprintf(members[i].rack, sizeof(members[i].rack), "%s", rack_of(i));
     }
     table.id = 99;
-    table.placement = &plugin;
+    table.side[0].placement = &plugin;
     assert_rc_ok(rf_ring_build(members, NODES, 42, &ring));
     ring->own_region = id_of(region);
     assert_rc_ok(rf_view_build(ring, 1, &table, 1, NULL, &view));
@@ -112,23 +112,25 @@ static void a_request_counts_only_its_serving_set(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct rf_view *view = make_view(cases[i].region, cases[i].owners,
-                                         (struct rf_table){.regions = both(cases[i].scope)});
-        int             n = cases[i].serving == (MAIN | US) ? 6 : 3;
+        struct rf_view *view =
+            make_view(cases[i].region, cases[i].owners,
+                      (struct rf_table){.side[0].regions = both(cases[i].scope)});
+        int n = cases[i].serving == (MAIN | US) ? 6 : 3;
         assert_owners(view, rf_view_serving, RF_OWNER_BEFORE, n, cases[i].serving);
         assert_owners(view, rf_view_near, RF_OWNER_BEFORE, 3, cases[i].near);
-        assert_int_equal(n / 2 + 1, rf_write_quorum(&view->tables[0], 0));
-        assert_int_equal(n / 2 + 1, rf_read_quorum(&view->tables[0], 0));
+        assert_int_equal(n / 2 + 1, view->tables[0].side[0].write_quorum);
+        assert_int_equal(n / 2 + 1, view->tables[0].side[0].read_quorum);
         rf_view_drop(view);
     }
 }
 
 static void a_step_needs_the_sets_before_and_after(void **state)
 {
-    struct rf_view *view =
-        make_view("us", MAIN | US,
-                  (struct rf_table){
-                      .n = 3, .next_placement = &plugin, .next_regions = both(RF_QUORUM_LOCAL)});
+    struct rf_view *view = make_view(
+        "us", MAIN | US,
+        (struct rf_table){
+            .is_reshaped = true,
+            .side = {{.copies = 3}, {.placement = &plugin, .regions = both(RF_QUORUM_LOCAL)}}});
     (void)state;
     assert_owners(view, rf_view_serving, RF_OWNER_BEFORE, 3, MAIN);
     assert_owners(view, rf_view_serving, RF_OWNER_AFTER, 3, US);
@@ -140,9 +142,9 @@ static void a_step_needs_the_sets_before_and_after(void **state)
 
 static void a_region_moves_nothing_in_another(void **state)
 {
-    struct rf_view *alone = make_view("main", MAIN, (struct rf_table){.n = 3});
-    struct rf_view *joined =
-        make_view("main", MAIN | US | SITE, (struct rf_table){.regions = both(RF_QUORUM_LOCAL)});
+    struct rf_view *alone = make_view("main", MAIN, (struct rf_table){.side[0].copies = 3});
+    struct rf_view *joined = make_view("main", MAIN | US | SITE,
+                                       (struct rf_table){.side[0].regions = both(RF_QUORUM_LOCAL)});
     (void)state;
     for (uint32_t p = 0; p < joined->ring->n_tokens; p++) {
         uint32_t was = rf_ring_find(alone->ring, joined->ring->tokens[p] - 1);

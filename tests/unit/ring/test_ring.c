@@ -198,28 +198,30 @@ static void unchanged_tables_are_not_placed_again(void **state)
     const struct rf_placement_ops ops = {.place = place_next};
     for (uint32_t change = 0; change < 7; change++) {
         struct rf_plugin_use plugins[2] = {{.ops = &ops}, {.ops = &ops}};
-        struct rf_table  table = {.id = 99, .layout = 1, .name = "t", .n = 2, .placement = plugins};
+        struct rf_table      table = {
+                 .id = 99, .layout = 1, .name = "t", .side[0].copies = 2, .side[0].placement = plugins};
         struct rf_member members[2] = {
             {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n1"},
             {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
         };
         struct rf_view *before = view_of(members, 2, &table, NULL);
-        table.n = change == 1 ? 1 : 2;
+        table.side[0].copies = change == 1 ? 1 : 2;
         table.layout = change == 2 ? 2 : 1;
-        table.placement = &plugins[change == 3];
-        table.next_placement = change == 4 ? &plugins[1] : NULL;
-        table.next_copies = change == 4 ? 1 : 0;
+        table.side[0].placement = &plugins[change == 3];
+        table.is_reshaped = change == 4;
+        table.side[1] = (struct rf_side){.placement = &plugins[1], .copies = 1};
         members[1].vnodes = change == 5 ? 17 : 16;
         plugins[0].off = change == 6;
         struct rf_view *view = view_of(members, 2, &table, before);
         struct rf_view *fresh = view_of(members, 2, &table, NULL);
-        assert_int_equal(change == 0, view->tables[0].replicas == before->tables[0].replicas);
+        assert_int_equal(change == 0,
+                         view->tables[0].side[0].serving == before->tables[0].side[0].serving);
         assert_int_equal(change == 6, view->tables[0].misplaced);
         rf_view_drop(before);
         if (change != 6) {
             assert_int_equal(fresh->tables[0].layout, view->tables[0].layout);
-            assert_memory_equal(fresh->tables[0].replicas, view->tables[0].replicas,
-                                sizeof(uint16_t) * view->ring->n_tokens * table.n);
+            assert_memory_equal(fresh->tables[0].side[0].serving, view->tables[0].side[0].serving,
+                                sizeof(uint16_t) * view->ring->n_tokens * table.side[0].copies);
         }
         rf_view_drop(view);
         rf_view_drop(fresh);
@@ -233,11 +235,12 @@ static void wrong_placement_keeps_replicas(void **state)
 {
     (void)state;
     struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
-    struct rf_table      table = {.id = 99, .name = "t", .n = 2, .placement = &plugin};
-    struct rf_member     members[3] = {
-            {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n1"},
-            {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
-            {.node = 0x300, .state = RF_MEMBER_JOINING, .vnodes = 16, .name = "a"},
+    struct rf_table      table = {
+             .id = 99, .name = "t", .side[0].copies = 2, .side[0].placement = &plugin};
+    struct rf_member members[3] = {
+        {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n1"},
+        {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
+        {.node = 0x300, .state = RF_MEMBER_JOINING, .vnodes = 16, .name = "a"},
     };
     struct rf_view *agreed = view_of(members, 2, &table, NULL);
     assert_false(agreed->tables[0].misplaced);
@@ -256,7 +259,7 @@ static void wrong_placement_keeps_replicas(void **state)
     plugin.options[0] = 0;
     table.misplaced = true; /* as the host remembers it */
     struct rf_view *changed = view_of(members, 3, &table, kept);
-    assert_null(changed->tables[0].replicas);
+    assert_null(changed->tables[0].side[0].serving);
     rf_view_drop(agreed);
     rf_view_drop(kept);
     rf_view_drop(changed);
@@ -268,7 +271,7 @@ static void assert_same_owners(const struct rf_view *a, const uint16_t *rows_a, 
 {
     const struct rf_table *table = &b->tables[0];
     struct rf_rng          rng = {1};
-    assert_int_equal(table->n_placed, n_a);
+    assert_int_equal(table->side[0].n_serving, n_a);
     for (uint32_t i = 0; i < 2000; i++) {
         uint64_t        token = i == 0 ? 0 : i == 1 ? UINT64_MAX : rf_rng_next(&rng);
         const uint16_t *one = rows_a + (size_t)rf_ring_find(a->ring, token) * n_a;
@@ -285,13 +288,14 @@ static void both_sides_of_a_change(void **state)
 {
     (void)state;
     struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
-    struct rf_table      table = {.id = 99, .name = "t", .n = 2, .placement = &plugin};
-    struct rf_member     members[5] = {
-            {.node = 0x100, .state = RF_MEMBER_LEAVING, .vnodes = 16, .name = "n1"},
-            {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
-            {.node = 0x300, .state = RF_MEMBER_LEAVING, .vnodes = 16, .name = "n3"},
-            {.node = 0x400, .state = RF_MEMBER_ARRIVING, .vnodes = 16, .name = "n4", .tokens_of = "n3"},
-            {.node = 0x500, .state = RF_MEMBER_ARRIVING, .vnodes = 8, .name = "n5"},
+    struct rf_table      table = {
+             .id = 99, .name = "t", .side[0].copies = 2, .side[0].placement = &plugin};
+    struct rf_member members[5] = {
+        {.node = 0x100, .state = RF_MEMBER_LEAVING, .vnodes = 16, .name = "n1"},
+        {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
+        {.node = 0x300, .state = RF_MEMBER_LEAVING, .vnodes = 16, .name = "n3"},
+        {.node = 0x400, .state = RF_MEMBER_ARRIVING, .vnodes = 16, .name = "n4", .tokens_of = "n3"},
+        {.node = 0x500, .state = RF_MEMBER_ARRIVING, .vnodes = 8, .name = "n5"},
     };
     struct rf_view *moving = view_of(members, 5, &table, NULL);
     members[0].state = members[2].state = RF_MEMBER_NORMAL;
@@ -300,10 +304,12 @@ static void both_sides_of_a_change(void **state)
     members[0].state = members[2].state = RF_MEMBER_LEFT;
     members[3].state = members[4].state = RF_MEMBER_NORMAL;
     struct rf_view *after = view_of(members, 5, &table, NULL);
-    assert_null(before->tables[0].next);
-    assert_non_null(moving->tables[0].next);
-    assert_same_owners(moving, moving->tables[0].replicas, moving->tables[0].n_placed, before);
-    assert_same_owners(moving, moving->tables[0].next, moving->tables[0].n_next, after);
+    assert_null(before->tables[0].side[1].serving);
+    assert_non_null(moving->tables[0].side[1].serving);
+    assert_same_owners(moving, moving->tables[0].side[0].serving,
+                       moving->tables[0].side[0].n_serving, before);
+    assert_same_owners(moving, moving->tables[0].side[1].serving,
+                       moving->tables[0].side[1].n_serving, after);
     assert_int_equal(16 + 16 + 8, after->ring->n_tokens);
     rf_view_drop(moving);
     rf_view_drop(before);
@@ -316,12 +322,13 @@ static void layout_names_the_owners(void **state)
 {
     (void)state;
     struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
-    struct rf_table      table = {.id = 99, .name = "t", .n = 2, .layout = 1, .placement = &plugin};
-    struct rf_member     members[4] = {
-            {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n1"},
-            {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n2"},
-            {.node = 0x300, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n3"},
-            {.node = 0x400, .state = RF_MEMBER_JOINING, .vnodes = 4, .name = "a"},
+    struct rf_table      table = {
+             .id = 99, .name = "t", .side[0].copies = 2, .layout = 1, .side[0].placement = &plugin};
+    struct rf_member members[4] = {
+        {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n1"},
+        {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n2"},
+        {.node = 0x300, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n3"},
+        {.node = 0x400, .state = RF_MEMBER_JOINING, .vnodes = 4, .name = "a"},
     };
     uint64_t layouts[5];
     for (uint32_t i = 0; i < 5; i++) {
@@ -374,7 +381,8 @@ static void placement_sees_all(void **state)
 {
     static const uint32_t sizes[] = {1, 2, 3, 8, 9, 40};
     struct rf_plugin_use  plugin = {.ops = &(const struct rf_placement_ops){.place = place_last}};
-    const struct rf_table table = {.id = 99, .name = "t", .n = 3, .placement = &plugin};
+    const struct rf_table table = {
+        .id = 99, .name = "t", .side[0].copies = 3, .side[0].placement = &plugin};
     (void)state;
     for (size_t s = 0; s < sizeof(sizes) / sizeof(sizes[0]); s++) {
         struct rf_member members[41] = {
@@ -389,9 +397,9 @@ static void placement_sees_all(void **state)
         struct rf_view *view = view_of(members, sizes[s] + 1, &table, NULL);
         uint32_t        n = sizes[s] < 3 ? sizes[s] : 3;
         assert_false(view->tables[0].misplaced);
-        assert_int_equal(n, view->tables[0].n_placed);
+        assert_int_equal(n, view->tables[0].side[0].n_serving);
         for (uint32_t i = 0; i < view->ring->n_tokens * n; i++) {
-            assert_int_equal(sizes[s] - i % n, view->tables[0].replicas[i]);
+            assert_int_equal(sizes[s] - i % n, view->tables[0].side[0].serving[i]);
         }
         rf_view_drop(view);
     }

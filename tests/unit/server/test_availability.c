@@ -15,13 +15,14 @@ static void expect(uint16_t *next, const uint8_t abilities[4], const int quarter
     uint64_t         tokens[] = {QUARTER, 2 * QUARTER};
     uint16_t         replicas[] = {0, 1, 2, 0, 1, 3};
     struct rf_ring   ring = {.n_members = 4, .members = members, .n_tokens = 2, .tokens = tokens};
-    struct rf_table  table = {
-         .write_quorum = 2, .read_quorum = 2, .replicas = replicas, .n_placed = 3, .n_next = 3};
-    table.next = next;
+    struct rf_side   side = {
+          .write_quorum = 2, .read_quorum = 2, .serving = replicas, .n_serving = 3};
+    struct rf_table table = {.side = {side, side}};
+    table.side[1].serving = next;
     table.near = replicas;
     table.n_near = 3;
-    table.all[0] = (struct rf_placed){.rows = replicas, .n = 3};
-    table.all[1] = (struct rf_placed){.rows = next, .n = 3};
+    table.side[0].all = (struct rf_placed){.rows = replicas, .n = 3};
+    table.side[1].all = (struct rf_placed){.rows = next, .n = 3};
     struct rf_availability found =
         rf_availability_of(&(struct rf_view){.ring = &ring}, &table, abilities);
     for (int l = 0; l < RF_OUTAGES; l++) {

@@ -140,7 +140,7 @@ static void readers_keep_a_dropped_table_alive(void **state)
     assert_string_equal("compaction-stl", table->policy.compaction->plugin);
     rf_server_table_drop(table);
     assert_string_equal("conflict-siblings", view->tables[0].conflict->plugin);
-    assert_string_equal("placement-rack", view->tables[0].placement->plugin);
+    assert_string_equal("placement-rack", view->tables[0].side[0].placement->plugin);
     rf_view_drop(view);
     rf_versions_sweep(&fixture->catalog);
     assert_int_equal(n_before, n_blocks);

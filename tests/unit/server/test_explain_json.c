@@ -12,7 +12,7 @@ static struct rf_explain record(void)
     const struct rf_table *table = &view->tables[0];
     struct rf_explain explain = {.view = view, .table = table, .token = 0x1234, .started_us = 1000};
     const uint16_t   *members = rf_view_replicas(view, table, explain.token);
-    explain.n = table->n_placed;
+    explain.n = table->side[0].n_serving;
     explain.attempts = 1;
     for (uint32_t r = 0; r < explain.n; r++) {
         explain.replicas[r] = (struct rf_explain_replica){

@@ -516,8 +516,8 @@ static void summed_copy(struct rf_control *control, struct rf_survey *survey)
 static uint32_t copy_bytes(const struct rf_control *control, uint64_t table)
 {
     const struct rf_table *found = rf_view_table_by_id(control->view, table);
-    uint64_t               bytes =
-        control->config.repair_bandwidth / (found != NULL && found->regions.n > 1 ? 50 : 100);
+    uint64_t               bytes = control->config.repair_bandwidth /
+                     (found != NULL && found->side[0].regions.n > 1 ? 50 : 100);
     return bytes == 0 || bytes > RF_COMPARE_BYTES ? RF_COMPARE_BYTES
            : bytes < COPY_BYTES_MIN               ? COPY_BYTES_MIN
                                                   : (uint32_t)bytes;

@@ -51,18 +51,20 @@ bool rf_repair_region_equal(const struct rf_control *control, uint64_t table_id,
         control->view == NULL ? NULL : rf_view_table_by_id(control->view, table_id);
     const struct rf_repair_table *stored = rf_repair_table(control, table_id);
     if (table == NULL || stored == NULL || !stored->paired || table->restoring ||
-        !rf_regions_are_apart(&table->regions) || place >= table->regions.n ||
-        table->regions.ids[place] == control->view->ring->own_region) {
+        !rf_regions_are_apart(&table->side[0].regions) || place >= table->side[0].regions.n ||
+        table->side[0].regions.ids[place] == control->view->ring->own_region) {
         return false;
     }
-    if (table->regions.scope == RF_QUORUM_HOME &&
-        (table->replicas == NULL ||
-         control->view->ring->regions[table->replicas[0]] != table->regions.ids[place])) {
+    if (table->side[0].regions.scope == RF_QUORUM_HOME &&
+        (table->side[0].serving == NULL ||
+         control->view->ring->regions[table->side[0].serving[0]] !=
+             table->side[0].regions.ids[place])) {
         return false;
     }
-    uint32_t owners = table->all[0].in_region[place];
-    uint64_t oldest = find_oldest(control, stored, table->regions.ids[place],
-                                  rf_meeting(owners, table->regions.copies[place] / 2u + 1));
+    uint32_t owners = table->side[0].all.in_region[place];
+    uint64_t oldest =
+        find_oldest(control, stored, table->side[0].regions.ids[place],
+                    rf_meeting(owners, table->side[0].regions.copies[place] / 2u + 1));
     *ret_equal_ms = oldest;
     return oldest != UINT64_MAX;
 }

@@ -182,7 +182,7 @@ static uint64_t layout_of(const struct rf_control *control, const struct rf_view
     uint16_t self = rf_ring_by_node(view->ring, control->config.self.node);
     uint8_t  state = self == RF_NO_MEMBER ? RF_MEMBER_LEFT : view->ring->members[self].state;
     bool     owner = state != RF_MEMBER_LEFT && state != RF_MEMBER_JOINING;
-    return owner && table->replicas != NULL ? table->layout : 0;
+    return owner && table->side[0].serving != NULL ? table->layout : 0;
 }
 
 /* Comparisons under way end: the places of ranges in them are those of the former view. */
@@ -325,7 +325,7 @@ static bool has_skipped(const struct rf_control *control)
 static bool must_forget(const struct rf_control *control, const struct rf_repair_table *table)
 {
     return has_skipped(control) && !table->given && !table->has_forgotten &&
-           rf_view_table_by_id(control->view, table->id)->all[0].n > 3;
+           rf_view_table_by_id(control->view, table->id)->side[0].all.n > 3;
 }
 
 static void note_all_given(struct rf_control *control)
@@ -384,7 +384,7 @@ static bool wants_marks(const struct rf_control *control, const struct rf_repair
     const struct rf_table *table = pair == NULL || pair->knows_marks
                                        ? NULL
                                        : rf_view_table_by_id(control->view, pair->status.table);
-    return table != NULL && rf_regions_are_apart(&table->regions);
+    return table != NULL && rf_regions_are_apart(&table->side[0].regions);
 }
 
 /* Does this node ask, and can the partner answer? A restore gives every row to all replicas, and comparisons would only chase it. */

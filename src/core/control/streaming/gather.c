@@ -75,7 +75,8 @@ bool rf_gather_is_doubtful(const struct rf_control *control)
     const struct rf_gathering *self = &control->rebuild.gathering;
     const struct rf_map       *map = &control->maps.map;
     struct rf_restored_table   own = own_snapshot(control);
-    uint32_t copies = rf_view_table_by_id(control->view, control->rebuild.now.loss.table)->all[0].n;
+    uint32_t                   copies =
+        rf_view_table_by_id(control->view, control->rebuild.now.loss.table)->side[0].all.n;
     uint64_t n_gone = 0;
     for (uint32_t i = 0; i < map->n; i++) {
         n_gone += map->members[i].state == RF_MEMBER_LEFT;

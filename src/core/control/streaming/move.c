@@ -52,10 +52,10 @@ static void stop_copies(struct rf_control *control)
 /* Skips blocks of positions whose owners stay. Returns the next position, or `n`. One node that joins 1,200 changes 768 of 300,000. */
 static uint32_t next_changed(const struct rf_table *table, uint32_t p, uint32_t n)
 {
-    const uint16_t *before = table->all[0].rows, *after = table->all[1].rows;
-    size_t          copies = table->all[0].n;
+    const uint16_t *before = table->side[0].all.rows, *after = table->side[1].all.rows;
+    size_t          copies = table->side[0].all.n;
     rf_assert(p < n && before != NULL && after != NULL);
-    if (table->next_placement != NULL || table->all[1].n != copies) {
+    if (table->is_reshaped || table->side[1].all.n != copies) {
         return p;
     }
     while (n - p >= BLOCK &&
@@ -79,9 +79,8 @@ static void mark_copying(const struct rf_view *view, const struct rf_table *tabl
         rf_view_owners(table, p, &owners);
         for (uint32_t i = 0; i < owners.n; i++) {
             bool after = (owners.groups[i] & RF_OWNER_AFTER) != 0;
-            copies[owners.members[i]] =
-                copies[owners.members[i]] ||
-                (after && (table->next_placement != NULL || i >= owners.n_before));
+            copies[owners.members[i]] = copies[owners.members[i]] ||
+                                        (after && (table->is_reshaped || i >= owners.n_before));
         }
     }
 }
@@ -101,7 +100,7 @@ static bool list_reports(struct rf_control *control, const struct rf_view *view)
         if (!rf_table_moves(view, table) || rf_table_has_no_owner(table)) {
             continue;
         }
-        if (table->replicas == NULL || table->next == NULL) {
+        if (table->side[0].serving == NULL || table->side[1].serving == NULL) {
             move->unplaced = true;
         } else {
             mark_copying(view, table, gets);
@@ -146,7 +145,7 @@ static bool list_tables(struct rf_control *control, const struct rf_view *view)
         table->records = t % 2 != 0;
         if (table->arrives) {
             rf_ranges_arriving(view, of, self, &table->ranges);
-        } else if (of->next_placement != NULL) {
+        } else if (of->is_reshaped) {
             rf_ranges_kept(view, of, self, &table->ranges);
         }
         if (table->ranges.failed) {

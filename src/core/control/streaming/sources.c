@@ -4,8 +4,9 @@
 
 static uint8_t set_of(const struct rf_table *table, uint64_t region)
 {
-    return rf_regions_are_apart(&table->regions) ? (uint8_t)rf_regions_find(&table->regions, region)
-                                                 : 0;
+    return rf_regions_are_apart(&table->side[0].regions)
+               ? (uint8_t)rf_regions_find(&table->side[0].regions, region)
+               : 0;
 }
 
 /* How many owners of a set must give their rows, so that one of them has each write that was acknowledged, or shown by a strong read, and
@@ -14,10 +15,11 @@ static uint8_t count_needed(const struct rf_table *table, uint32_t set, uint32_t
                             struct rf_sources_for work)
 {
     uint32_t owners = n_partners + work.owns;
-    uint32_t quorum =
-        table->read_quorum < table->write_quorum ? table->read_quorum : table->write_quorum;
-    if (rf_regions_are_apart(&table->regions) && set < table->regions.n) {
-        quorum = table->regions.copies[set] / 2u + 1;
+    uint32_t quorum = table->side[0].read_quorum < table->side[0].write_quorum
+                          ? table->side[0].read_quorum
+                          : table->side[0].write_quorum;
+    if (rf_regions_are_apart(&table->side[0].regions) && set < table->side[0].regions.n) {
+        quorum = table->side[0].regions.copies[set] / 2u + 1;
     }
     uint32_t needed = rf_meeting(owners, work.records ? owners / 2 + 1 : quorum);
     needed -= work.moves && work.owns; /* the node itself has lost nothing */

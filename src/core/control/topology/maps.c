@@ -460,7 +460,8 @@ static bool lacks_regional_owners(const struct rf_view *view, const struct rf_ma
     bool               lacks = false;
     for (uint32_t t = 0; view != NULL && view->ring->has_regions && t < view->n_tables; t++) {
         const struct rf_table *table = &view->tables[t];
-        lacks = lacks || rf_map_lacks_owners(map, &table->regions, table->n, &shortage);
+        lacks = lacks ||
+                rf_map_lacks_owners(map, &table->side[0].regions, table->side[0].copies, &shortage);
     }
     return lacks;
 }

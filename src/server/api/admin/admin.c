@@ -272,11 +272,11 @@ static void put_replicas(struct rf_buf *body, const struct rf_ring *ring,
                          const struct rf_table *table)
 {
     rf_json_text(body, "table", table->name);
-    rf_json_u64(body, "n", table->n);
-    rf_json_u64(body, "write_quorum", table->write_quorum);
+    rf_json_u64(body, "n", table->side[0].copies);
+    rf_json_u64(body, "write_quorum", table->side[0].write_quorum);
     if (rf_table_is_local(table)) {
         rf_json_name(body, "local_to");
-        rf_json_string(body, rf_rack_region(ring->members[table->replicas[0]].rack));
+        rf_json_string(body, rf_rack_region(ring->members[table->side[0].serving[0]].rack));
     }
     rf_json_open(body, "replicas", "[");
     for (uint32_t i = 0; i < ring->n_tokens; i++) {
@@ -309,7 +309,7 @@ static bool take_table(struct rf_exchange *exchange, const struct rf_table **ret
         bool may = (exchange->role->may & RF_MAY_MONITOR) != 0 ||
                    rf_role_has_table(exchange->role, item.table);
         *ret_table = may ? rf_api_table(exchange->host, &item) : NULL;
-        valid = *ret_table != NULL && (*ret_table)->replicas != NULL;
+        valid = *ret_table != NULL && (*ret_table)->side[0].serving != NULL;
         item.rc = !may ? RF_FORBIDDEN : item.rc == RF_OK ? RF_QUORUM_UNAVAILABLE : item.rc;
     } else {
         item.rc = RF_BAD_QUERY;
@@ -378,12 +378,13 @@ void rf_api_locate(struct rf_exchange *exchange)
                             NULL);
     } else if (table == NULL) {
         rf_exchange_problem(exchange, item.rc, item.detail, NULL);
-    } else if (table->replicas == NULL) {
+    } else if (table->side[0].serving == NULL) {
         rf_exchange_problem(exchange, RF_QUORUM_UNAVAILABLE, NULL, NULL);
     } else {
         uint64_t        token = rf_view_token(view, table, rf_buf_slice(&item.key));
-        uint32_t        n = table->all[0].n;
-        const uint16_t *members = table->all[0].rows + (size_t)rf_ring_find(view->ring, token) * n;
+        uint32_t        n = table->side[0].all.n;
+        const uint16_t *members =
+            table->side[0].all.rows + (size_t)rf_ring_find(view->ring, token) * n;
         rf_json_open(&body, NULL, "{");
         rf_json_text(&body, "table", table->name);
         rf_json_hex(&body, "token", token);

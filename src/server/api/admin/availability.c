@@ -18,17 +18,17 @@ static void add_range(struct rf_availability *sum, const struct rf_table *table,
                       const uint8_t *abilities, double share)
 {
     bool lost[RF_OUTAGES] = {false};
-    for (uint32_t group = 0; group < (table->next == NULL ? 1U : 2U); group++) {
-        const struct rf_placed *all = &table->all[group];
-        uint32_t                n = group == 0 ? table->n_placed : table->n_next;
-        const uint16_t         *rows = group == 0 ? table->replicas : table->next;
+    for (uint32_t group = 0; group < (table->side[1].serving == NULL ? 1U : 2U); group++) {
+        const struct rf_placed *all = &table->side[group].all;
+        uint32_t                n = table->side[group].n_serving;
+        const uint16_t         *rows = table->side[group].serving;
         uint32_t readers = count_able(rows, n, position, abilities, RF_ANSWERS_READS);
         uint32_t writers = count_able(rows, n, position, abilities, RF_TAKES_WRITES);
         lost[RF_OUTAGE_READ] |=
             group == 0 && readers == 0 &&
             count_able(table->near, table->n_near, position, abilities, RF_ANSWERS_READS) == 0;
-        lost[RF_OUTAGE_STRONG] |= readers < rf_read_quorum(table, group);
-        lost[RF_OUTAGE_WRITE] |= writers < rf_write_quorum(table, group);
+        lost[RF_OUTAGE_STRONG] |= readers < table->side[group].read_quorum;
+        lost[RF_OUTAGE_WRITE] |= writers < table->side[group].write_quorum;
         lost[RF_OUTAGE_COPY] |= count_able(all->rows, all->n, position, abilities, ABLE) < all->n;
     }
     for (uint32_t l = 0; l < RF_OUTAGES; l++) {
@@ -45,7 +45,7 @@ struct rf_availability rf_availability_of(const struct rf_view *view, const stru
     if (rf_table_has_no_owner(table)) {
         return (struct rf_availability){{1, 1, 1, 1}};
     }
-    if (table->replicas == NULL) {
+    if (table->side[0].serving == NULL) {
         return sum;
     }
     for (uint32_t m = 0; m < ring->n_members; m++) {

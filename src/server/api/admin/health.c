@@ -32,7 +32,7 @@ static uint32_t count_usable_tables(const struct rf_view *view)
 {
     uint32_t n = 0;
     for (uint32_t t = 0; t < view->n_tables; t++) {
-        n += view->tables[t].replicas != NULL;
+        n += view->tables[t].side[0].serving != NULL;
     }
     return n;
 }
@@ -164,8 +164,8 @@ static uint32_t count_left(struct missing *missing, const uint16_t *row, uint32_
 static uint32_t needed_for(const struct rf_table *table, struct rf_slice what, uint32_t group)
 {
     return rf_slice_is(what, "read")     ? 1
-           : rf_slice_is(what, "strong") ? rf_read_quorum(table, group)
-                                         : rf_write_quorum(table, group);
+           : rf_slice_is(what, "strong") ? table->side[group].read_quorum
+                                         : table->side[group].write_quorum;
 }
 
 /* Returns why requests of this kind would fail for a table at least, or NULL. Compares the owners that can serve them
@@ -197,12 +197,14 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
     bool           eventual = rf_slice_is(what, "read");
     for (uint32_t t = 0; t < view->n_tables; t++) {
         const struct rf_table *table = &view->tables[t];
-        bool                   both = table->next != NULL && !eventual;
+        bool                   both = table->side[1].serving != NULL && !eventual;
         if (eventual && count_left(&before, table->near, table->n_near) != 0) {
             continue;
         }
-        if (count_left(&before, table->replicas, table->n_placed) < needed_for(table, what, 0) ||
-            (both && count_left(&after, table->next, table->n_next) < needed_for(table, what, 1))) {
+        if (count_left(&before, table->side[0].serving, table->side[0].n_serving) <
+                needed_for(table, what, 0) ||
+            (both && count_left(&after, table->side[1].serving, table->side[1].n_serving) <
+                         needed_for(table, what, 1))) {
             return "quorum";
         }
     }

@@ -15,8 +15,8 @@ static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog,
         rf_json_hex(body, "id", table->policy.id);
         rf_json_u64(body, "copies", (uint64_t)table->config.n);
         const struct rf_table *placed = rf_view_table_by_id(view, table->policy.id);
-        if (placed != NULL && placed->n_placed != 0) {
-            rf_json_u64(body, "serving", placed->n_placed);
+        if (placed != NULL && placed->side[0].n_serving != 0) {
+            rf_json_u64(body, "serving", placed->side[0].n_serving);
         }
         rf_json_bool(body, "restoring", rf_is_restoring(&table->config.restoring));
         rf_json_name(body, "definition");

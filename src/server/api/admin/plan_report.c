@@ -247,7 +247,7 @@ void rf_plan_report_view(struct rf_control_host *host, const struct rf_view *vie
         find_alive(host->control, &report);
         rf_json_open(body, "tables", "[");
         for (uint32_t t = 0; t < view->n_tables; t++) {
-            if (view->tables[t].replicas != NULL) {
+            if (view->tables[t].side[0].serving != NULL) {
                 put_table(body, host, &report, &view->tables[t], gets);
                 clear_shares(&report);
             }

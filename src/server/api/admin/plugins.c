@@ -20,7 +20,7 @@ static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_
     }
     return kind == COMPACTION ? table->policy.compaction
            : kind == CONFLICT ? table->policy.conflict
-                              : table->view.placement;
+                              : table->view.side[0].placement;
 }
 
 /* The policies and engines of all slots of tables in turn, or NULL. @param index below KINDS times their number */

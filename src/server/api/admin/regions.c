@@ -50,7 +50,7 @@ void rf_api_put_region_metrics(struct rf_buf *body, const struct rf_control_host
     bool                 has_family = false;
     for (uint32_t t = 0; t < host->n_tables; t++) {
         const struct rf_table *table = &host->tables[t];
-        for (uint32_t r = 0; r < table->regions.n; r++) {
+        for (uint32_t r = 0; r < table->side[0].regions.n; r++) {
             uint64_t equal_ms = 0;
             if (!rf_control_region_equal(host->control, table->id, r, &equal_ms) || equal_ms == 0) {
                 continue;
@@ -61,7 +61,7 @@ void rf_api_put_region_metrics(struct rf_buf *body, const struct rf_control_host
                     "This node has each item that the region last wrote longer ago.");
             }
             has_family = true;
-            struct rf_slice name = rf_map_region_name(map, table->regions.ids[r]);
+            struct rf_slice name = rf_map_region_name(map, table->side[0].regions.ids[r]);
             rf_buf_printf(body, "ringfort_region_lag_seconds{table=\"%s\",region=\"%.*s\"} %llu\n",
                           table->name, (int)name.size, (const char *)name.data,
                           (unsigned long long)seconds_since(equal_ms));
@@ -174,8 +174,9 @@ static void warn_of_voters(struct rf_buf *body, const struct rf_map *map,
 static uint32_t count_lived_in(const struct rf_map *map, const struct rf_table *table,
                                uint64_t *ret_region)
 {
-    struct rf_regions regions = rf_regions_or(&table->regions, rf_map_first_region(map), table->n);
-    uint32_t          n = 0;
+    struct rf_regions regions =
+        rf_regions_or(&table->side[0].regions, rf_map_first_region(map), table->side[0].copies);
+    uint32_t n = 0;
     for (uint32_t r = 0; r < regions.n; r++) {
         if (rf_map_region_owners(map, regions.ids[r]).now != 0) {
             *ret_region = regions.ids[r];

@@ -201,7 +201,8 @@ static const struct member_alarm *next_alarm(const struct verdict *verdict, uint
 static uint32_t find_short_region(const struct rf_table *table)
 {
     uint32_t r = 0;
-    while (r < table->regions.n && table->all[0].in_region[r] == table->regions.copies[r]) {
+    while (r < table->side[0].regions.n &&
+           table->side[0].all.in_region[r] == table->side[0].regions.copies[r]) {
         r++;
     }
     return r;
@@ -253,7 +254,8 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
             verdict->restoring = true;
             continue;
         }
-        verdict->is_short |= find_short_region(&view->tables[t]) != view->tables[t].regions.n;
+        verdict->is_short |=
+            find_short_region(&view->tables[t]) != view->tables[t].side[0].regions.n;
         verdict->tables[t] = judge_table(verdict, &view->tables[t], abilities);
         for (uint32_t l = 0; l < RF_OUTAGES; l++) {
             verdict->fails[l] |= verdict->tables[t].lost[l] > 0;
@@ -442,7 +444,8 @@ static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_
     }
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
         const struct rf_table *table = &verdict->view->tables[t];
-        struct rf_regions regions = rf_regions_or(&table->regions, ring->first_region, table->n);
+        struct rf_regions      regions =
+            rf_regions_or(&table->side[0].regions, ring->first_region, table->side[0].copies);
         if (rf_regions_find(&regions, region) != regions.n) {
             add_name(&problem.tables, table->name);
         }
@@ -469,7 +472,7 @@ static void put_short(struct rf_buf *body, const struct verdict *verdict)
     struct problem problem = {.code = "region_lacks_nodes"};
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
         const struct rf_table *table = &verdict->view->tables[t];
-        if (find_short_region(table) != table->regions.n) {
+        if (find_short_region(table) != table->side[0].regions.n) {
             add_name(&problem.tables, table->name);
         }
     }

@@ -70,7 +70,7 @@ static void put_placement(struct rf_buf *to, const struct rf_explain *explain, c
     if (plugin != NULL) {
         rf_json_text(to, "plugin", plugin);
     }
-    rf_json_u64(to, "n", explain->table->n);
+    rf_json_u64(to, "n", explain->table->side[0].copies);
     if (ring->n_tokens != 0) {
         rf_json_hex(to, "vnode", ring->tokens[rf_ring_find(ring, explain->token)]);
     }
@@ -192,7 +192,7 @@ static void put_replica(struct rf_buf *to, const struct rf_explain_request *requ
         rf_json_u64(to, "walk", before);
     }
     rf_json_bool(to, "local", strcmp(name, request->coordinator) == 0);
-    if (rank >= explain->table->n_placed && rank >= explain->table->n_near) {
+    if (rank >= explain->table->side[0].n_serving && rank >= explain->table->n_near) {
         rf_json_bool(to, "arriving", true);
     }
     put_health(to, replica);

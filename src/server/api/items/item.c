@@ -26,7 +26,7 @@ static void name_replicas(struct rf_exchange *exchange, const struct rf_table *t
 {
     const struct rf_view *view = rf_shard_view(exchange->host->shard);
     size_t                at = 0;
-    if (table->replicas == NULL) {
+    if (table->side[0].serving == NULL) {
         return;
     }
     size_t          position = rf_ring_find(view->ring, rf_view_token(view, table, key));
@@ -128,9 +128,9 @@ static bool check_item(struct rf_exchange *exchange, struct rf_item_request *ite
     if (item->key.size != 0 && !exchange->batch.is) {
         name_replicas(exchange, table, rf_buf_slice(&item->key));
     }
-    if (item->quorum > table->n) {
+    if (item->quorum > table->side[0].copies) {
         rf_item_error(item, item->kind == RF_CLIENT_GET ? "r" : "w",
-                      rf_regions_are_apart(&table->regions)
+                      rf_regions_are_apart(&table->side[0].regions)
                           ? "is above the table's copies in the region that serves the request"
                           : "is above the table's n");
     }
@@ -284,8 +284,8 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
 {
     bool    read = item->kind == RF_CLIENT_GET;
     bool    strong = item->strong;
-    uint8_t quorum = read ? table->read_quorum : table->write_quorum;
-    rf_assert(exchange->n_ops == 0 && item->quorum <= table->n);
+    uint8_t quorum = read ? table->side[0].read_quorum : table->side[0].write_quorum;
+    rf_assert(exchange->n_ops == 0 && item->quorum <= table->side[0].copies);
     if (read && !rf_item_given(item, RF_FIELD_CONSISTENCY)) {
         strong = table->default_strong;
     }

@@ -206,8 +206,8 @@ static enum rf_rc take_table(struct rf_exchange *exchange, struct rf_item_reques
     self->table = table->id;
     self->keeps_siblings = table->keeps_siblings;
     /* A write of another region can be read here only when it has arrived, which a cut delays without a limit. */
-    bool is_apart =
-        rf_regions_are_apart(&table->regions) || rf_regions_are_apart(rf_table_regions(table, 1));
+    bool is_apart = rf_regions_are_apart(&table->side[0].regions) ||
+                    rf_regions_are_apart(&table->side[1].regions);
     self->lateness_ms =
         table->restoring || is_apart || table->tombstone_grace_ms == 0
             ? UINT64_MAX

@@ -192,7 +192,7 @@ static bool owns_key(const struct bench *bench, uint32_t node, const char *key)
     const uint16_t        *replicas =
         rf_view_replicas(bench->view, table, token_of(bench, rf_slice_str(key)));
     bool owns = false;
-    for (uint32_t r = 0; r < table->n_placed; r++) {
+    for (uint32_t r = 0; r < table->side[0].n_serving; r++) {
         owns = owns || bench->view->ring->members[replicas[r]].node == node_id(node);
     }
     return owns;
@@ -772,7 +772,7 @@ static uint32_t copies_after(struct bench *bench, const char *present, const cha
             const struct rf_table *table = &bench->view->tables[0];
             const uint16_t *owners = rf_view_replicas(bench->view, table, token_of(bench, row.key));
             uint32_t        n = 0;
-            for (uint32_t o = 0; o < table->n_placed; o++) {
+            for (uint32_t o = 0; o < table->side[0].n_serving; o++) {
                 uint32_t node = (uint32_t)(bench->view->ring->members[owners[o]].node >> 12) - 1;
                 if (turn == 0 && o == 0) {
                     put(bench, node, &row);

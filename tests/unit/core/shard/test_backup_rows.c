@@ -97,8 +97,8 @@ static void a_backup_meets_every_write_quorum(void **state)
     listing.list.for_backup = false;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct rf_table table = table_of(false);
-        table.write_quorum = cases[i].write;
-        table.read_quorum = cases[i].read;
+        table.side[0].write_quorum = cases[i].write;
+        table.side[0].read_quorum = cases[i].read;
         take_table(bench, table);
         assert_int_equal(cases[i].needed, count_answers(bench, backup));
         assert_int_equal(cases[i].read, count_answers(bench, listing));

@@ -666,8 +666,9 @@ static void busy_owners_are_asked_again(void **state)
         assert_int_equal(RF_OK, bench->reply.rc);
     }
     for (uint32_t i = 0; i < 2; i++) { /* no change, then one in which the key stays where it is */
-        table.next_placement = i == 0 ? NULL : table.placement;
-        table.next_copies = table.n;
+        table.is_reshaped = i != 0;
+        table.side[1].placement = table.side[0].placement;
+        table.side[1].copies = table.side[0].copies;
         take_map(bench, AFTER + 2 * i, &table);
         request(bench, write_op(bench, RF_CLIENT_PUT), "key", "value");
         for (uint32_t node = 2; node <= 4; node++) {

@@ -219,7 +219,7 @@ static void small_quorum_confirms(void **state)
 {
     struct bench   *bench = *state;
     struct rf_table table = test_table(TABLE);
-    table.read_quorum = 1;
+    table.side[0].read_quorum = 1;
     struct rf_view *view = test_view(NODES, &table, 1);
     step(bench, (struct rf_event){.kind = RF_EV_VIEW, .as.view = view});
     client(bench, RF_CLIENT_GET, "key", 0);
@@ -238,7 +238,7 @@ static void two_copies_confirm(void **state)
 {
     struct bench   *bench = *state;
     struct rf_table table = test_table(TABLE);
-    table.n = 2;
+    table.side[0].copies = 2;
     struct rf_view *view = test_view(NODES, &table, 1);
     step(bench, (struct rf_event){.kind = RF_EV_VIEW, .as.view = view});
     client(bench, RF_CLIENT_GET, "key", 0);

@@ -187,7 +187,7 @@ static int set_up(void **state)
     static struct bench bench;
     struct rf_table     tables[2] = {test_table(TABLE), test_table(TABLE_OF_TWO)};
     tables[1].name[0] = 'e';
-    tables[1].n = 2;
+    tables[1].side[0].copies = 2;
     memset(&bench, 0, sizeof(bench));
     bench.table = TABLE;
     bench.now = (struct rf_time){.mono_us = 1000000, .wall_ms = 1750000000000};

@@ -256,8 +256,8 @@ static void the_offered_time_is_above_the_last_stamp(void **state)
     assert_int_equal(now_us, rf_shard_stamp_time_us(bench->shards[B], &table, now_us));
     assert_int_equal(RF_OK, try_write(bench, A, now_us + 100999)->rc);
     assert_int_equal(now_us + 101000, rf_shard_stamp_time_us(bench->shards[B], &table, now_us));
-    table.next = table.replicas;
-    table.n_next = table.n_placed;
+    table.side[1].serving = table.side[0].serving;
+    table.side[1].n_serving = table.side[0].n_serving;
     assert_int_equal(0, rf_shard_stamp_time_us(bench->shards[B], &table, now_us));
 }
 

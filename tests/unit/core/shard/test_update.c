@@ -16,7 +16,7 @@ static int set_up_all(void **state)
 {
     struct rf_table table = test_table(TABLE);
     table.keeps_siblings = true;
-    table.write_quorum = 3;
+    table.side[0].write_quorum = 3;
     return set_up_table(state, &table);
 }
 
@@ -24,7 +24,7 @@ static int set_up_two(void **state)
 {
     struct rf_table table = test_table(TABLE);
     table.keeps_siblings = true;
-    table.n = 2;
+    table.side[0].copies = 2;
     return set_up_table(state, &table);
 }
 

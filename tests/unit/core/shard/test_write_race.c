@@ -465,8 +465,9 @@ static void writes_compare_while_quorums_change(void **state)
     struct bench *bench = *state;
     for (uint8_t copies = 2; copies <= 3; copies++) {
         struct rf_table table = test_table(TABLE);
-        table.next_placement = table.placement;
-        table.next_copies = table.next_write_quorum = table.next_read_quorum = copies;
+        table.is_reshaped = true;
+        table.side[1].placement = table.side[0].placement;
+        table.side[1].copies = table.side[1].write_quorum = table.side[1].read_quorum = copies;
         rf_view_drop(bench->view);
         bench->view = test_view(NODES, &table, 1);
         for (uint32_t i = 0; i < NODES; i++) {
