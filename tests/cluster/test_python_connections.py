@@ -208,15 +208,15 @@ def test_a_broken_write_spoils_no_other_connection(shared, tmp_path, connect):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*make_cert(shared.dir, "ringfort://dev/role/site", tmp_path / "site"))
 
-    def answer_once(plain):
+    def refuse_writes(plain):
         with context.wrap_socket(plain, server_side=True) as secured:
-            for answer in (OK, b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"):
-                secured.recv(4096)
-                secured.sendall(answer)
+            while secured.recv(4096).startswith(b"GET"):  # the write may come on a new connection
+                secured.sendall(OK)
+            secured.sendall(b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
         return socket.socket()
 
     with (serving(lambda _: time.sleep(0.05) or OK, lambda plain: context.wrap_socket(plain, server_side=True)) as late,
-          serving(None, answer_once) as closing):
+          serving(None, refuse_writes) as closing):
         kept, other = (connect(**options(shared, urls=server.url, tries=1)) for server in (late, closing))
         for call in (kept, other):  # the first read of a connection would clear the error
             call("get", "a")
