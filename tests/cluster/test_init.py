@@ -87,10 +87,23 @@ def test_nodes_on_one_host(run, tmp_path, nodes, replication):
     (["c", "n1=a@"], "cannot be the name of a rack"),
     (["my cluster", "n1=a"], "cannot be the name of a cluster"),
     (["c", "n1=a", "--san", "a,,b"], "not a DNS name"),
+    pytest.param(["prod.", "n1=a"], "cannot be the name of a cluster", marks=pytest.mark.slow),
+    pytest.param(["a..b", "n1=a"], "cannot be the name of a cluster", marks=pytest.mark.slow),
+    pytest.param(["c", "n1=a@eu/", "profile-us.yaml=b@us/"], "needs the name", marks=pytest.mark.slow),
 ])
 def test_mistakes_write_nothing(run, tmp_path, words, said):
     assert said in run("init", *words, code=64).stderr
     assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.slow
+def test_a_cluster_keeps_a_name_that_init_refuses(run, tmp_path):
+    run("init", "c", "n1=a")
+    file = tmp_path / "c/cluster.yaml"
+    file.write_text(file.read_text().replace('name: "c"', 'name: "prod."'))
+    run("cert", "node", "n2=b", "--dir", "c")
+    assert config(tmp_path / "c/n2")["cluster"]["name"] == "prod."
+    run("config", "check", "c/n2/ringfort.yaml")
 
 
 def test_new_nodes_avoid_the_ports_of_the_first(run, tmp_path):

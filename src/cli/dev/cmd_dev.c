@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/name.h"
 #include "cli/admin/cmd_cluster.h"
 #include "cli/command/command.h"
 #include "cli/command/installed.h"
@@ -737,7 +738,7 @@ static int run_dev_cert(struct rf_cli *cli)
     const char          *kind = cli->words[0];
     const char          *name = cli->words[1];
     bool                 known = strcmp(kind, "node") == 0 || strcmp(kind, "role") == 0;
-    if (!known || strchr(name, '/') != NULL || name[0] == '.' || strlen(name) > 63) {
+    if (!known || !rf_is_name(name)) {
         rf_notice("use `dev cert node NAME` or `dev cert role NAME`");
         return RF_EXIT_USAGE;
     }

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -50,6 +51,22 @@ bool rf_site_check_name(const char *what, const char *name)
     return good;
 }
 
+static bool has_empty_label(const char *name)
+{
+    return strstr(name, "..") != NULL || name[strlen(name) - 1] == '.';
+}
+
+bool rf_site_check_new_cluster(const char *name)
+{
+    if (rf_is_name(name) && has_empty_label(name)) {
+        rf_notice(
+            "'%s' cannot be the name of a cluster: with a dot at its end or two in a row, programs in Go refuse its certificates",
+            name);
+        return false;
+    }
+    return rf_site_check_name("a cluster", name);
+}
+
 bool rf_site_check_place(const char *region, const char *rack)
 {
     char place[RF_NAME_MAX + 1];
@@ -88,7 +105,7 @@ static bool is_host(const char *host)
     size_t size = strlen(host);
     return rf_is_ip_address(host) ||
            (size < 254 && rf_name_check(host) && strspn(host, "0123456789.") != size &&
-            strstr(host, "..") == NULL && host[size - 1] != '.');
+            !has_empty_label(host));
 }
 
 static bool check_host(const char *host, bool wildcard)
@@ -142,9 +159,9 @@ static char *split_port(char *address, long *ret_port)
 bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
 {
     /* The other entries of the directory. */
-    static const char *const taken[] = {"ca",     "ca.crt",      "ca.key",       "crl.pem",
-                                        "token",  "tokens.yaml", "cluster.yaml", "profile.yaml",
-                                        "issued", "clients"};
+    static const char *const taken[] = {"ca",     "ca.crt",      "ca.key",        "crl.pem",
+                                        "token",  "tokens.yaml", "cluster.yaml",  "profile.yaml",
+                                        "issued", "clients",     "profile-*.yaml"};
     struct rf_site_node      node = {0};
     char                     name[512];
     snprintf(name, sizeof(name), "%s", word);
@@ -172,7 +189,7 @@ bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
         return false;
     }
     for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++) {
-        if (strcmp(name, taken[i]) == 0) {
+        if (fnmatch(taken[i], name, 0) == 0) {
             rf_notice("the directory needs the name '%s' for itself; give the node another one",
                       name);
             return false;

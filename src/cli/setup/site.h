@@ -47,6 +47,8 @@ void            rf_site_close(struct rf_site *site);
 
 /* Can a node or client have this name? @param what for the message */
 RF_CHECKED bool rf_site_check_name(const char *what, const char *name);
+/* Stricter, since the name is the host of a URI in each certificate. A cluster that exists keeps its name. */
+RF_CHECKED bool rf_site_check_new_cluster(const char *name);
 /* Can a node be in this region and rack? Either may be "". */
 RF_CHECKED bool rf_site_check_place(const char *region, const char *rack);
 /* Is it a list of DNS names and IP addresses, separated by commas? */
