@@ -71,10 +71,10 @@ static struct rf_result parse_unit(enum rf_setting_type type, const char *text, 
         [RF_SPELLING_TOO_LARGE] = "the number is too large; write for example",
         [RF_SPELLING_TOO_FINE] = "times count in whole milliseconds; write for example",
     };
-    enum rf_spelling found =
-        (type == RF_SET_SIZE   ? rf_spelling_size
-         : type == RF_SET_TIME ? rf_spelling_duration
-                               : rf_spelling_rate)(rf_slice_str(text), ret_value);
+    rf_spelling_fn  *read = type == RF_SET_SIZE   ? rf_spelling_size
+                            : type == RF_SET_TIME ? rf_spelling_duration
+                                                  : rf_spelling_rate;
+    enum rf_spelling found = rf_spelling_signed(read, rf_slice_str(text), ret_value);
     if (found == RF_SPELLING_OK) {
         return rf_result(RF_OK);
     }

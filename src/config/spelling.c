@@ -149,14 +149,13 @@ static enum rf_spelling take_part(struct rf_slice *text, const struct unit *unit
 static enum rf_spelling take_amount(struct rf_slice text, const struct unit *units,
                                     int64_t *ret_value)
 {
-    bool             negative = take_any(&text, "-");
     int64_t          sum = 0;
     enum rf_spelling found = take_part(&text, units, &sum);
     while (found == RF_SPELLING_OK && text.size != 0) {
         found = units == time_units ? take_part(&text, units, &sum) : RF_SPELLING_UNKNOWN_UNIT;
     }
     if (found == RF_SPELLING_OK) {
-        *ret_value = negative ? -sum : sum;
+        *ret_value = sum;
     }
     return found;
 }
@@ -184,13 +183,23 @@ enum rf_spelling rf_spelling_duration(struct rf_slice text, int64_t *ret_ms)
     return take_amount(text, time_units, ret_ms);
 }
 
+enum rf_spelling rf_spelling_signed(rf_spelling_fn *read, struct rf_slice text, int64_t *ret_value)
+{
+    bool             negative = take_any(&text, "-");
+    enum rf_spelling found = read(text, ret_value);
+    if (found == RF_SPELLING_OK && negative) {
+        *ret_value = -*ret_value;
+    }
+    return found;
+}
+
 bool rf_spelling_seconds(struct rf_slice text, uint64_t *ret_s)
 {
     int64_t ms = 0;
     if (rf_slice_number(text, ret_s)) {
         return true;
     }
-    if (rf_spelling_duration(text, &ms) != RF_SPELLING_OK || ms < 0 || ms % 1000 != 0) {
+    if (rf_spelling_duration(text, &ms) != RF_SPELLING_OK || ms % 1000 != 0) {
         return false;
     }
     *ret_s = (uint64_t)ms / 1000;

@@ -30,6 +30,10 @@ enum rf_spelling rf_spelling_rate(struct rf_slice text, int64_t *ret_bytes);
 /* 90m, 1.5h, 1h30m, 90 min, 2 weeks. Months and years have no fixed length, and are refused. */
 enum rf_spelling rf_spelling_duration(struct rf_slice text, int64_t *ret_ms);
 
+/* Those three refuse a sign. This reads with one of them and allows a minus, for a caller that checks the range. */
+typedef enum rf_spelling rf_spelling_fn(struct rf_slice text, int64_t *ret_value);
+enum rf_spelling rf_spelling_signed(rf_spelling_fn *read, struct rf_slice text, int64_t *ret_value);
+
 /* Whole seconds, as a bare number or as a duration. False: it is neither. */
 bool rf_spelling_seconds(struct rf_slice text, uint64_t *ret_s);
 

@@ -55,7 +55,7 @@ def test_usage_errors(run):
     """Wrong commands, arguments and options end with exit code 64 and a message."""
     for words in (("frobnicate",), ("get",), ("get", "a", "b"), ("put", "a"), ("config",), ("ring", "x"), ("--nonsense",),
                   ("put", "a", "b", "--ttl", "0"), ("put", "a", "b", "--ttl", "soon"), ("status", "-o", "xml"),
-                  ("dev", "cert", "king", "x"), ("dev", "cert", "node", "../x")):
+                  ("dev", "cert", "king", "x"), ("dev", "cert", "node", "../x"), ("dev", "cert", "role", "a,DNS:b"), ("dev", "cert", "role", "")):
         done = run(*words)
         assert done.returncode == 64 and done.stderr, words
 
@@ -427,6 +427,8 @@ def test_dev_up_with_a_taken_port(tmp_path):
 def test_wrong_options_are_named(shared):
     """A mistyped option, a wrong value and a missing one each get a message with the option's name."""
     for words, said in ((("get", "k", "--tabel", "x"), "did you mean --table?"), (("put", "k", "v", "--ttl", "abc"), "'abc' is not a value for --ttl"),
+                        (("backup", "prune", "--keep", "-14d"), "'-14d' is not a value"), (("bench", "--mix", "-10:110", "--help"), "is not a value"),
+                        (("backup", "create", "--bandwidth", "-1MiB/s"), "is not a value"),
                         (("put", "k", "v", "--ttl=abc"), "--ttl"), (("get", "k", "--url"), "--url needs a value")):
         done = shared.cli(*words, check=False)
         assert done.returncode == 64 and said in done.stderr, (words, done.stderr)

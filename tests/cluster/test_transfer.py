@@ -186,6 +186,7 @@ def test_import_and_export_go_on(site):
     assert "40 items" in run(site, "import", "--table", "resumed", "--cursor", cursor_in(stopped), stdin=text).stderr
     assert exported(site, "resumed") == dict.fromkeys(values, "9")
     run(site, "import", "--cursor", "nonsense", code=64)
+    run(site, "import", "--cursor", "1-0-99999999999--5", code=64)
     assert "ends before" in run(site, "import", "--cursor", cursor_in(stopped), code=1).stderr
 
     make_table(site, "pages")

@@ -52,8 +52,8 @@ static bool take_mix(const char *value)
 {
     unsigned get = 0;
     char     rest = 0;
-    return sscanf(value, "%3u:%3u%c", &get, &options.put_percent, &rest) == 2 &&
-           get + options.put_percent == 100;
+    return sscanf(value, "%3u:%3u%c", &get, &options.put_percent, &rest) == 2 && get <= 100 &&
+           options.put_percent == 100 - get;
 }
 
 static bool take_path(const char *value)

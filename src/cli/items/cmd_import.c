@@ -102,7 +102,7 @@ static int take_cursor(const char *text, struct cursor *cursor)
     }
     if (sscanf(text, "%18llu-%16llx-%12lld-%12llu%c", &cursor->line, &cursor->random,
                &cursor->time_s, &cursor->n_lines, &rest) != 4 ||
-        text[0] < '1' || text[0] > '9') {
+        text[0] < '1' || text[0] > '9' || strstr(text, "--") != NULL) {
         rf_notice("'%s' is not a cursor that an import has printed", text);
         return RF_EXIT_USAGE;
     }

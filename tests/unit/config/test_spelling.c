@@ -35,6 +35,7 @@ static void sizes(void **state)
                                             {"0.1KiB", 102, RF_SPELLING_OK},
                                             {"64", 0, RF_SPELLING_NO_UNIT},
                                             {"MB", 0, RF_SPELLING_NO_NUMBER},
+                                            {"-1MB", 0, RF_SPELLING_NO_NUMBER},
                                             {"1,5GB", 0, RF_SPELLING_COMMA},
                                             {"64Mb", 0, RF_SPELLING_UNKNOWN_UNIT},
                                             {"1G5M", 0, RF_SPELLING_UNKNOWN_UNIT},
@@ -47,6 +48,11 @@ static void sizes(void **state)
     assert_samples(rf_spelling_rate, rates, COUNT(rates));
 }
 
+static enum rf_spelling read_offset(struct rf_slice text, int64_t *ret_ms)
+{
+    return rf_spelling_signed(rf_spelling_duration, text, ret_ms);
+}
+
 /* Every part of a time needs its unit, and M is not guessed. */
 static void durations(void **state)
 {
@@ -54,14 +60,18 @@ static void durations(void **state)
                                             {"1 hour 30 min", 5400000, RF_SPELLING_OK},
                                             {"1.5H", 5400000, RF_SPELLING_OK},
                                             {"1w", 604800000, RF_SPELLING_OK},
-                                            {"-1m0.5s", -60500, RF_SPELLING_OK},
+                                            {"-14d", 0, RF_SPELLING_NO_NUMBER},
                                             {"1h30", 0, RF_SPELLING_NO_UNIT},
                                             {"1M", 0, RF_SPELLING_UNKNOWN_UNIT},
                                             {"0.5ms", 0, RF_SPELLING_TOO_FINE},
                                             {"", 0, RF_SPELLING_NO_NUMBER},
                                             {"9223372036854775807ms1ms", 0, RF_SPELLING_TOO_LARGE}};
+    static const struct sample offsets[] = {{"-1m0.5s", -60500, RF_SPELLING_OK},
+                                            {"1s", 1000, RF_SPELLING_OK},
+                                            {"--1s", 0, RF_SPELLING_NO_NUMBER}};
     (void)state;
     assert_samples(rf_spelling_duration, samples, COUNT(samples));
+    assert_samples(read_offset, offsets, COUNT(offsets));
 }
 
 static enum rf_spelling read_instant(struct rf_slice text, int64_t *ret_ms)
