@@ -169,3 +169,23 @@ def test_what_root_adds_belongs_to_the_owner_of_the_repository(prod):
     os.chown(prod.place, owner, -1)
     prod.create("by-root", items={"k": b"v"})
     assert {path.stat().st_uid for path in prod.place.rglob("*")} == {owner}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("below", ["backups/staging", "backups", "unfinished", "restores/staging", "data"])
+def test_a_repository_within_another(prod, staging, below):
+    """Neither takes the other's files for its own."""
+    staging.place = prod.place / below
+    staging.create("inner", items={"k": b"inner"})
+    prod.create("old", items={"k": b"old"})
+    prod.create("new", items={"k": b"new"})
+    if below == "backups":  # that manifest would replace the other one's repository.json
+        refusal("create", "--to", prod.place, "--name", "repository", cluster=prod.cluster)
+    assert (prod.kept(), staging.kept()) == (["new"], ["inner"])
+    assert (prod.restored(), staging.restored()) == ("new", "inner")
+
+
+@pytest.mark.slow
+def test_a_backup_may_be_called_repository(prod):
+    prod.create("repository", items={"k": b"v"})
+    assert prod.kept() == ["repository"] and prod.restored() == "repository"

@@ -23,9 +23,10 @@ struct rf_bucket_ops {
                 struct rf_err *error);
     /* A missing object is no failure. */
     bool (*remove)(struct rf_bucket *bucket, const char *name, struct rf_err *error);
-    /* All objects below a folder such as "data/", in any order. `take` may use the bucket, and remove the object. */
-    bool (*list)(struct rf_bucket *bucket, const char *folder, rf_listed_fn *take, void *user,
-                 struct rf_err *error);
+    /* The objects of a folder such as "data/", in any order. `take` may use the bucket, and remove the object.
+     * @param depth 0: those in the folder itself; 1: also those in its folders. Deeper ones may be of another repository. */
+    bool (*list)(struct rf_bucket *bucket, const char *folder, int depth, rf_listed_fn *take,
+                 void *user, struct rf_err *error);
     void (*close)(struct rf_bucket *bucket);
 };
 

@@ -12,7 +12,6 @@
 #include "io/durable.h"
 
 #define PATH_SIZE 1400u
-#define DEPTH_MAX 2 /* folders within each other */
 
 static void path_of(const struct rf_bucket *bucket, const char *name, char ret_path[PATH_SIZE])
 {
@@ -94,7 +93,7 @@ struct listing {
     void                   *user;
 };
 
-/* NOLINTNEXTLINE(misc-no-recursion): at most DEPTH_MAX deep. */
+/* NOLINTNEXTLINE(misc-no-recursion): at most `depth` deep. */
 static bool walk(const struct listing *listing, const char *folder, int depth, struct rf_err *error)
 {
     char path[PATH_SIZE];
@@ -118,9 +117,9 @@ static bool walk(const struct listing *listing, const char *folder, int depth, s
                                               entry->d_name, strerror(errno));
         } else if (S_ISREG(file.st_mode)) {
             good = listing->take(listing->user, name, (uint64_t)file.st_size, error);
-        } else if (S_ISDIR(file.st_mode) && depth < DEPTH_MAX) {
+        } else if (S_ISDIR(file.st_mode) && depth > 0) {
             memcpy(name + size, "/", 2);
-            good = walk(listing, name, depth + 1, error);
+            good = walk(listing, name, depth - 1, error);
         }
     }
     good = good &&
@@ -129,10 +128,10 @@ static bool walk(const struct listing *listing, const char *folder, int depth, s
     return good;
 }
 
-static bool list(struct rf_bucket *bucket, const char *folder, rf_listed_fn *take, void *user,
-                 struct rf_err *error)
+static bool list(struct rf_bucket *bucket, const char *folder, int depth, rf_listed_fn *take,
+                 void *user, struct rf_err *error)
 {
-    return walk(&(struct listing){bucket, take, user}, folder, 1, error);
+    return walk(&(struct listing){bucket, take, user}, folder, depth, error);
 }
 
 static void close_bucket(struct rf_bucket *bucket)

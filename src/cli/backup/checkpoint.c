@@ -218,6 +218,12 @@ static bool begin(struct rf_worker *worker, json_t **checkpoint,
         return RF_FAIL(&worker->error, RF_CONFLICT,
                        "there is a finished backup %s already: give another --name", name);
     }
+    char manifest[RF_OBJECT_NAME];
+    rf_document_name(RF_MANIFESTS, *checkpoint, manifest);
+    if (rf_repository_begins_at(&worker->repository, manifest)) {
+        return RF_FAIL(&worker->error, RF_CONFLICT,
+                       "%s belongs to another repository: give another --name", manifest);
+    }
     if (!find_own(worker, checkpoint, checkpoints->list)) {
         return false;
     }

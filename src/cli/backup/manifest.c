@@ -96,6 +96,9 @@ static bool load_document(void *user, const char *name, uint64_t size, struct rf
         strcmp(name + strlen(name) - strlen(SUFFIX), SUFFIX) != 0) {
         return true; /* a file that is still being written */
     }
+    if (rf_repository_begins_at(loading->repository, name)) {
+        return true;
+    }
     enum rf_rc rc = get_from_place(loading->repository, loading->folder, name, &document, error);
     documents->vanished = documents->vanished || rc == RF_NOT_FOUND;
     documents->later = documents->later || rc == RF_WRONG_VERSION;
@@ -113,7 +116,7 @@ bool rf_documents_load(struct rf_repository *repository, const char *folder,
 {
     struct loading loading = {repository, folder, ret_documents};
     *ret_documents = (struct rf_documents){.list = json_array(), .damaged = json_array()};
-    return repository->bucket->ops->list(repository->bucket, folder, load_document, &loading,
+    return repository->bucket->ops->list(repository->bucket, folder, 0, load_document, &loading,
                                          error);
 }
 

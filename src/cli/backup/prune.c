@@ -176,7 +176,7 @@ static bool mark_all(struct pruning *pruning)
     struct rf_bucket   *bucket = worker->repository.bucket;
     struct rf_documents manifests = {0}, checkpoints = {0}, holds = {0};
     bool                good =
-        bucket->ops->list(bucket, RF_DATA, note_object, pruning, &worker->error) &&
+        bucket->ops->list(bucket, RF_DATA, 1, note_object, pruning, &worker->error) &&
         rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, &worker->error) &&
         rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, &worker->error) &&
         rf_documents_load(&worker->repository, RF_HOLDS, &holds, &worker->error);
@@ -260,7 +260,7 @@ static bool sweep(struct pruning *pruning)
             return false;
         }
     }
-    return bucket->ops->list(bucket, RF_DATA, sweep_object, pruning, &worker->error) &&
+    return bucket->ops->list(bucket, RF_DATA, 1, sweep_object, pruning, &worker->error) &&
            delete_garbage(pruning);
 }
 

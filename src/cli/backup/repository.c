@@ -194,7 +194,7 @@ static bool note_object(void *user, const char *name, uint64_t size, struct rf_e
 bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_objects,
                      struct rf_err *error)
 {
-    return repository->bucket->ops->list(repository->bucket, RF_DATA, note_object, ret_objects,
+    return repository->bucket->ops->list(repository->bucket, RF_DATA, 1, note_object, ret_objects,
                                          error);
 }
 
@@ -342,20 +342,38 @@ static bool attach(const struct rf_backup_options *options, struct rf_repository
     return (repository->packer != NULL && repository->unpacker != NULL) || RF_FAIL_NO_MEMORY(error);
 }
 
+/* Its name is not enough: a backup may be called "repository". */
+bool rf_repository_begins_at(struct rf_repository *repository, const char *name)
+{
+    struct rf_buf *stored = &repository->stored;
+    struct rf_err  ignored;
+    const char    *last = strrchr(name, '/');
+    if (last == NULL || strcmp(last + 1, DESCRIPTOR) != 0 ||
+        repository->bucket->ops->get(repository->bucket, name, stored, &ignored) != RF_OK ||
+        !rf_json_fits(rf_buf_slice(stored))) {
+        return false;
+    }
+    json_t *document = json_loadb((const char *)stored->data, stored->size, 0, NULL);
+    bool    is_descriptor = json_object_get(document, "encryption") != NULL &&
+                         json_object_get(document, "name") == NULL;
+    json_decref(document);
+    return is_descriptor;
+}
+
 static bool refuse_backup(void *user, const char *name, uint64_t size, struct rf_err *error)
 {
-    const struct rf_bucket *bucket = user;
+    struct rf_repository *repository = user;
     (void)size;
-    return strstr(name, ".json") == NULL ||
+    return strstr(name, ".json") == NULL || rf_repository_begins_at(repository, name) ||
            RF_FAIL(error, RF_CORRUPT, "%s/" DESCRIPTOR " is missing, although there is %s",
-                   bucket->place, name);
+                   repository->bucket->place, name);
 }
 
 static bool may_create(struct rf_repository *repository, enum rf_opening opening,
                        struct rf_err *error)
 {
     struct rf_bucket *bucket = repository->bucket;
-    if (!bucket->ops->list(bucket, "backups/", refuse_backup, bucket, error)) {
+    if (!bucket->ops->list(bucket, "backups/", 0, refuse_backup, repository, error)) {
         return false;
     }
     return opening == RF_OPEN_OR_CREATE ||

@@ -67,6 +67,8 @@ bool rf_repository_clone(const struct rf_repository     *repository,
 /* Fails if the repository has got another key since it was opened. */
 bool rf_repository_confirm(struct rf_repository *repository, struct rf_err *error);
 void rf_repository_close(struct rf_repository *repository);
+/* Is this object the descriptor of another repository, which lies in a folder of this one? False also if it cannot be read. */
+bool rf_repository_begins_at(struct rf_repository *repository, const char *name);
 
 bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, struct rf_ref *ret_ref,
                    struct rf_err *error);

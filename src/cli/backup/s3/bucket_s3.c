@@ -148,8 +148,17 @@ static bool check_page(const struct s3 *s3, const char *folder, const struct rf_
                    s3->bucket.place, folder);
 }
 
-static bool hand_over(const struct s3 *s3, const struct rf_s3_page *page, rf_listed_fn *take,
-                      void *user, struct rf_err *error)
+static int count_folders(const char *name)
+{
+    int n = 0;
+    for (; *name != 0; name++) {
+        n += *name == '/';
+    }
+    return n;
+}
+
+static bool hand_over(const struct s3 *s3, const struct rf_s3_page *page, int folders_max,
+                      rf_listed_fn *take, void *user, struct rf_err *error)
 {
     const char *key = (const char *)page->keys.data;
     bool        good = true;
@@ -159,15 +168,16 @@ static bool hand_over(const struct s3 *s3, const struct rf_s3_page *page, rf_lis
         uint64_t    size = 0;
         memcpy(&size, page->sizes.data + at, sizeof(size));
         /* Consoles mark folders by empty objects. Neither those nor longer names are of a repository. */
-        good = name[length - 1] == '/' || length >= RF_OBJECT_NAME || take(user, name, size, error);
+        good = name[length - 1] == '/' || length >= RF_OBJECT_NAME ||
+               count_folders(name) > folders_max || take(user, name, size, error);
         key = name + length + 1;
     }
     return good;
 }
 
 /* Only IsTruncated tells the end: a page may have any number of keys, also none. */
-static bool list(struct rf_bucket *bucket, const char *folder, rf_listed_fn *take, void *user,
-                 struct rf_err *error)
+static bool list(struct rf_bucket *bucket, const char *folder, int depth, rf_listed_fn *take,
+                 void *user, struct rf_err *error)
 {
     struct s3           *s3 = (struct s3 *)bucket;
     struct rf_s3_page    page = {.truncated = true};
@@ -182,7 +192,7 @@ static bool list(struct rf_bucket *bucket, const char *folder, rf_listed_fn *tak
         rf_s3_listing_url(&s3->client.settings, folder, rf_buf_slice(&token), &s3->url);
         good = ask(s3, folder, request, error) == RF_OK &&
                check_page(s3, folder, &page, rf_buf_slice(&token), error) &&
-               hand_over(s3, &page, take, user, error);
+               hand_over(s3, &page, count_folders(folder) + depth, take, user, error);
     }
     rf_s3_page_fini(&page);
     rf_buf_fini(&token);
