@@ -110,3 +110,22 @@ def test_a_web_identity(ls, store, tmp_path):
     assert REACHED in ls(profile)
     file.write_text("another.token")
     assert "400 InvalidIdentityToken" in ls(profile)
+
+
+@pytest.mark.slow
+def test_objects_in_deeper_folders_are_no_backups(ls, store):
+    page = (b"<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>a+b/backups/staging/backups/x.json</Key><Size>1</Size></Contents>"
+            b"</ListBucketResult>")
+    store.on("list-type", [lambda request: request.answer(200, page)])
+    assert REACHED in ls(f"[default]\n{KEYS}endpoint_url = STORE\n")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("code", ["ExpiredToken", "TokenRefreshRequired"])
+def test_a_renewal_is_tried_again(ls, store, tmp_path, code):
+    """The store finds the keys expired, and the second run of the process fails."""
+    script = tmp_path / "helper"
+    script.write_text(f"""echo >> "$0.runs"; [ $(wc -l < "$0.runs") != 2 ] && echo '{json.dumps({'Version': 1, **credentials('session', '2099')})}'""")
+    store.on("list-type", [error(400, code)])
+    assert REACHED in ls(f'[default]\nendpoint_url = STORE\ncredential_process = sh "{script}"\n')
+    assert (tmp_path / "helper.runs").read_text() == "\n" * 3

@@ -12,11 +12,13 @@
 
 #define TEXT_MAX 32768u  /* bytes of a process's output, or of an identity token */
 #define EARLY_MS 300000u /* before their end, keys are renewed */
+#define AGAIN_MS 30000   /* after a failed renewal, while the keys hold */
 
 static struct {
     pthread_mutex_t   lock;
     struct rf_s3_keys keys;
     uint64_t          renew_ms;
+    int64_t           end_ms;
 } shared = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static bool is_temporary(const struct rf_s3_profile *profile)
@@ -132,9 +134,39 @@ static bool share(const json_t *made, struct rf_err *error)
     }
     rf_output_hide(keys.secret);
     rf_output_hide(keys.token);
+    if (end_ms <= now_ms && now_ms < shared.end_ms) {
+        return RF_FAIL(error, RF_CONFIG_INVALID, "the new credentials have expired already");
+    }
     shared.keys = keys;
+    shared.end_ms = end_ms;
     shared.renew_ms =
         (uint64_t)(end_ms - now_ms > 2 * EARLY_MS ? end_ms - EARLY_MS : (end_ms + now_ms) / 2);
+    return true;
+}
+
+static bool renew(const struct rf_s3_profile *profile, struct rf_s3_outcome *outcome)
+{
+    *outcome = (struct rf_s3_outcome){.verdict = RF_S3_REFUSED};
+    json_t *made = profile->process[0] != 0 ? run_process(profile->process, &outcome->error)
+                                            : assume_role(profile, outcome);
+    outcome->verdict = made != NULL ? RF_S3_REFUSED : outcome->verdict;
+    bool good = made != NULL && share(made, &outcome->error);
+    json_decref(made);
+    return good;
+}
+
+/* After a failed renewal. True: the present keys still hold. Without them, a source that has worked before is worth further tries. */
+static bool bear_failure(struct rf_s3_outcome *outcome)
+{
+    int64_t now_ms = (int64_t)rf_clock_now().wall_ms, left_ms = shared.end_ms - now_ms;
+    if (left_ms <= 0) {
+        outcome->verdict = shared.keys.id[0] != 0 ? RF_S3_AGAIN : outcome->verdict;
+        return false;
+    }
+    rf_notice(
+        "warning: the credentials for S3 end in %lld s, and their renewal will be tried again: %s",
+        (long long)(left_ms / 1000), outcome->error.text);
+    shared.renew_ms = (uint64_t)(now_ms + (left_ms < AGAIN_MS ? left_ms : AGAIN_MS));
     return true;
 }
 
@@ -147,12 +179,7 @@ bool rf_s3_credentials_get(struct rf_s3_settings *settings, struct rf_s3_outcome
     }
     pthread_mutex_lock(&shared.lock);
     if (rf_clock_now().wall_ms >= shared.renew_ms) {
-        *ret_outcome = (struct rf_s3_outcome){.verdict = RF_S3_REFUSED};
-        json_t *made = profile->process[0] != 0 ? run_process(profile->process, &ret_outcome->error)
-                                                : assume_role(profile, ret_outcome);
-        ret_outcome->verdict = made != NULL ? RF_S3_REFUSED : ret_outcome->verdict;
-        good = made != NULL && share(made, &ret_outcome->error);
-        json_decref(made);
+        good = renew(profile, ret_outcome) || bear_failure(ret_outcome);
     }
     profile->keys = shared.keys;
     pthread_mutex_unlock(&shared.lock);
@@ -164,6 +191,7 @@ bool rf_s3_credentials_expire(const struct rf_s3_settings *settings)
     pthread_mutex_lock(&shared.lock);
     if (strcmp(shared.keys.token, settings->profile.keys.token) == 0) {
         shared.renew_ms = 0;
+        shared.end_ms = 0;
     }
     pthread_mutex_unlock(&shared.lock);
     return is_temporary(&settings->profile);

@@ -31,6 +31,7 @@ static const struct known {
     {"IDPCommunicationError", RF_S3_AGAIN, ""},
     {"Throttling", RF_S3_AGAIN, ""},
     {"ExpiredToken", RF_S3_EXPIRED, NEW_TOKEN},
+    {"TokenRefreshRequired", RF_S3_EXPIRED, NEW_TOKEN},
     {"InvalidToken", RF_S3_REFUSED, NEW_TOKEN},
     {"RequestTimeTooSkewed", RF_S3_REFUSED, CLOCK},
     {"InvalidObjectState", RF_S3_REFUSED,
