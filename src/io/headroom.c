@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "io/clock.h"
+#include "io/processors.h"
 
 #define RESERVE_MIN (UINT64_C(16) << 20)
 #define RESERVE_MAX (UINT64_C(64) << 20)
@@ -18,7 +20,8 @@
 
 static struct {
     int              statm;
-    uint64_t         limit, reserve; /* the limit is without the reserve */
+    uint64_t         memory_bytes;
+    _Atomic uint64_t limit, reserve; /* the limit is without the reserve */
     _Atomic uint64_t room, look_at_us, trim_at_us;
 } self = {.statm = -1, .room = UINT64_C(1) << 48};
 
@@ -32,11 +35,29 @@ static uint64_t clamp(uint64_t value, uint64_t least, uint64_t most)
     return value < least ? least : value > most ? most : value;
 }
 
-void rf_headroom_init(uint64_t memory_bytes)
+static void set_limit(uint64_t memory_bytes)
 {
+    self.memory_bytes = memory_bytes;
     self.reserve = clamp(memory_bytes / 8, RESERVE_MIN, RESERVE_MAX);
     self.limit = less(memory_bytes, self.reserve);
+}
+
+void rf_headroom_init(uint64_t memory_bytes)
+{
+    set_limit(memory_bytes);
     self.statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+}
+
+void rf_headroom_follow_limit(void)
+{
+    uint64_t bytes = rf_memory_limit_again("", self.memory_bytes);
+    if (bytes != self.memory_bytes) {
+        rf_log(
+            bytes < self.memory_bytes ? RF_LOG_WARN : RF_LOG_INFO, "memory_limit_changed",
+            "memory_bytes=%llu before=%llu text=\"the node obeys the new limit; if either is below 1 GiB, restart it to fit its budgets\"",
+            (unsigned long long)bytes, (unsigned long long)self.memory_bytes);
+        set_limit(bytes);
+    }
 }
 
 /* The file begins with the pages of the address space, the resident ones, and those of them that are shared (proc(5)). */

@@ -10,6 +10,8 @@
 
 /* @param memory_bytes what the process may use: rf_memory_limit. Thread: the only one so far. */
 void rf_headroom_init(uint64_t memory_bytes);
+/* Takes over a limit that has changed, and logs it. Call it about once a second. Thread: one. Blocks: reads small files. */
+void rf_headroom_follow_limit(void);
 /* Bytes that requests may take. The rest is for the program's own pages, for the kernel, and for the jobs that free memory. */
 uint64_t rf_headroom_for_requests(void);
 /* Bytes that memtables and queues may take. They stop earlier, or they would leave nothing to requests. */

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* sched_getaffinity */
 #include "io/processors.h"
 
+#include <errno.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -16,10 +17,21 @@
 
 /* ---- Control groups ----------------------------------------------------------------------- */
 
+static _Thread_local bool lacked_means; /* to open a file, which may have had a limit */
+
+static FILE *open_file(const char *path)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL && (errno == EMFILE || errno == ENFILE || errno == ENOMEM)) {
+        lacked_means = true;
+    }
+    return file;
+}
+
 /* The first line of a file, without its end. False: it cannot be read. */
 static bool read_line(const char *path, char ret_line[256])
 {
-    FILE *file = fopen(path, "re");
+    FILE *file = open_file(path);
     bool  read = file != NULL && fgets(ret_line, 256, file) != NULL;
     if (file != NULL) {
         fclose(file);
@@ -35,7 +47,7 @@ static bool find_group(const char *root, const char *controller, char ret_path[P
     char line[PATH_SIZE];
     bool found = false;
     snprintf(name, sizeof(name), "%.1000s/proc/self/cgroup", root);
-    FILE *file = fopen(name, "re");
+    FILE *file = open_file(name);
     while (file != NULL && !found && fgets(line, sizeof(line), file) != NULL) {
         char *controllers = strchr(line, ':');
         char *path = controllers == NULL ? NULL : strchr(controllers + 1, ':');
@@ -60,20 +72,37 @@ static bool find_group(const char *root, const char *controller, char ret_path[P
     return found;
 }
 
+/* Without a cgroup namespace, a container sees the host's path, but mounts only its own part of the tree. Leaves the longest end of the
+ * path that exists below `top`, if there is one. */
+static void cut_host_part(const char *top, char *group)
+{
+    char folder[2 * PATH_SIZE];
+    for (const char *rest = strchr(group, '/'); rest != NULL; rest = strchr(rest + 1, '/')) {
+        snprintf(folder, sizeof(folder), "%s%s", top, rest);
+        if (access(folder, F_OK) == 0) {
+            memmove(group, rest, strlen(rest) + 1);
+            return;
+        }
+    }
+}
+
 /* Calls `read` for the process's group and all above it: each of them limits. In a container the path may be one
  * that only the host has; then the mounted top is the container's own group. */
 static void each_group(const char *root, const char                        *controller,
                        void (*read)(const char *folder, void *limit), void *limit)
 {
+    char top[PATH_SIZE];
     char group[PATH_SIZE];
     char folder[2 * PATH_SIZE];
     if (!find_group(root, controller, group)) {
         return;
     }
+    snprintf(top, sizeof(top), "%.1000s/sys/fs/cgroup/%s", root,
+             controller == NULL ? "" : controller);
+    cut_host_part(top, group);
     for (char *end = group + strlen(group); end != NULL; end = strrchr(group, '/')) {
         *end = 0;
-        snprintf(folder, sizeof(folder), "%.1000s/sys/fs/cgroup/%s%s", root,
-                 controller == NULL ? "" : controller, group);
+        snprintf(folder, sizeof(folder), "%s%s", top, group);
         read(folder, limit);
     }
 }
@@ -137,35 +166,63 @@ uint32_t rf_processors(const char *root)
 
 /* ---- Memory ------------------------------------------------------------------------------- */
 
-static void take_bytes(const char *folder, const char *file, uint64_t *limit)
+struct memory {
+    uint64_t limit;
+    bool     has_hierarchy; /* the kernel has told the limit of all groups above */
+};
+
+/* Takes the number behind `label` at the start of a line. False: there is none, as with "max". */
+static bool take_bytes(const char *folder, const char *name, const char *label,
+                       struct memory *memory)
 {
-    char name[2 * PATH_SIZE + 64];
-    char line[256];
-    snprintf(name, sizeof(name), "%s/%s", folder, file);
-    if (read_line(name, line) && line[0] >= '0' && line[0] <= '9') { /* or "max" */
-        uint64_t bytes = strtoull(line, NULL, 10);
-        *limit = bytes < *limit ? bytes : *limit;
+    char   path[2 * PATH_SIZE + 64];
+    char   line[256];
+    size_t n = strlen(label);
+    bool   found = false;
+    snprintf(path, sizeof(path), "%s/%s", folder, name);
+    FILE *file = open_file(path);
+    if (file == NULL) {
+        return false;
     }
+    while (!found && fgets(line, sizeof(line), file) != NULL) {
+        found = strncmp(line, label, n) == 0 && line[n] >= '0' && line[n] <= '9';
+    }
+    fclose(file);
+    uint64_t bytes = found ? strtoull(line + n, NULL, 10) : UINT64_MAX;
+    memory->limit = bytes < memory->limit ? bytes : memory->limit;
+    return found;
 }
 
 static void read_memory(const char *folder, void *limit)
 {
-    take_bytes(folder, "memory.max", limit);
-    take_bytes(folder, "memory.high", limit); /* above it the kernel holds the process up */
+    take_bytes(folder, "memory.max", "", limit);
+    take_bytes(folder, "memory.high", "", limit); /* above it the kernel holds the process up */
 }
 
+/* memory.stat also knows of groups that a container does not see. It sums up all groups below it, so only the lowest one is read. */
 static void read_old_memory(const char *folder, void *limit)
 {
-    take_bytes(folder, "memory.limit_in_bytes", limit);
+    struct memory *memory = limit;
+    take_bytes(folder, "memory.limit_in_bytes", "", memory);
+    memory->has_hierarchy = memory->has_hierarchy ||
+                            take_bytes(folder, "memory.stat", "hierarchical_memory_limit ", memory);
 }
 
 uint64_t rf_memory_limit(const char *root)
 {
-    long     pages = sysconf(_SC_PHYS_PAGES);
-    uint64_t limit = pages <= 0 ? UINT64_MAX : (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
-    each_group(root, NULL, read_memory, &limit);
-    each_group(root, "memory", read_old_memory, &limit);
-    return limit;
+    long          pages = sysconf(_SC_PHYS_PAGES);
+    struct memory memory = {
+        .limit = pages <= 0 ? UINT64_MAX : (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE)};
+    each_group(root, NULL, read_memory, &memory);
+    each_group(root, "memory", read_old_memory, &memory);
+    return memory.limit;
+}
+
+uint64_t rf_memory_limit_again(const char *root, uint64_t known_bytes)
+{
+    lacked_means = false;
+    uint64_t bytes = rf_memory_limit(root);
+    return lacked_means ? known_bytes : bytes;
 }
 
 /* ---- Threads ------------------------------------------------------------------------------ */

@@ -9,6 +9,8 @@
 uint32_t rf_processors(const char *root);
 /* Bytes: of the machine, or the smallest limit of the process's control groups. */
 uint64_t rf_memory_limit(const char *root);
+/* The same, but `known_bytes` while the process lacks the descriptors or the memory to look: the limit would seem lifted under load. */
+uint64_t rf_memory_limit_again(const char *root, uint64_t known_bytes);
 
 #define RF_REQUEST_THREADS_MAX 64u /* the largest node.threads */
 

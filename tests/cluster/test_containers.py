@@ -95,6 +95,22 @@ def test_a_value_that_would_not_fit_is_refused(node):
 
 
 @pytest.mark.slow
+def test_a_limit_that_changes_is_obeyed(node):
+    """As after `docker update`, or when a pod is resized in place."""
+    def resize(limit):
+        (node.dir / "limit").write_text(f"{limit}\n")
+        (node.dir / "limit").replace(node.dir / f"v2-{1024 * MIB}/pod/memory.max")
+
+    with running(node, limited(node, "v2", 1024 * MIB)):
+        resize(64 * MIB)
+        until(lambda: node.metric("ringfort_memory_headroom_bytes") < 48 * MIB, "the headroom shrinks")
+        assert node.put("k", b"x" * 8 * MIB).status_code == 503
+        resize(1024 * MIB)
+        until(lambda: node.put("k", b"x" * 8 * MIB).ok, "the value fits again")
+    assert node.log().count("event=memory_limit_changed") == 2
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("size, connections", [(65536, 300), (16_000, 900)])
 def test_writers_cannot_drive_a_node_over_its_limit(node, size, connections):
     """The limit is only told, not enforced, so the peak shows whether the system would have killed the node."""

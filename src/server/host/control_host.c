@@ -10,6 +10,7 @@
 #include "config/fixed.h"
 #include "core/own_rows.h"
 #include "io/clock.h"
+#include "io/headroom.h"
 #include "io/fs_posix.h"
 #include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
@@ -705,6 +706,7 @@ static void on_watch(uv_timer_t *timer)
     rf_quarantine_ready();
     rf_quarantine_save();
     rf_blame_tick();
+    rf_headroom_follow_limit();
     rf_heap_trim_at_rest(&host->heap, rf_clock_now().mono_us);
     rf_hooks_pause(host->base.server->catalog.hooks, rf_db_disk(host->base.server->db).low);
     struct rf_histogram latencies = {0};

@@ -3,6 +3,7 @@
 #include "store_util.h"
 
 #include <sched.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "io/processors.h"
@@ -51,6 +52,43 @@ static void quotas(void **state)
     assert_int_equal(2097152, rf_memory_limit(root));
 }
 
+/* A service in a container, which sees the host's path but has only its own part of the tree. */
+static void group_below_the_mount(void **state)
+{
+    char root[64];
+    (void)state;
+    make_temp_dir(root);
+    put_file(root, "proc/self", "cgroup", "3:memory:/docker/id/system.slice/db\n");
+    put_file(root, "sys/fs/cgroup/memory/system.slice/db", "memory.limit_in_bytes", "2097152\n");
+    assert_int_equal(2097152, rf_memory_limit(root));
+}
+
+/* The limit is on a group that the container does not see. */
+static void group_above_the_mount(void **state)
+{
+    char root[64];
+    (void)state;
+    make_temp_dir(root);
+    put_file(root, "proc/self", "cgroup", "3:memory:/task/id\n");
+    put_file(root, "sys/fs/cgroup/memory", "memory.limit_in_bytes", "9223372036854771712\n");
+    put_file(root, "sys/fs/cgroup/memory", "memory.stat",
+             "rss 4096\nhierarchical_memory_limit 2097152\n");
+    assert_int_equal(2097152, rf_memory_limit(root));
+}
+
+/* A process that has used up its descriptors keeps the limit that it knows. */
+static void no_descriptors(void **state)
+{
+    struct rlimit before;
+    (void)state;
+    assert_int_equal(0, getrlimit(RLIMIT_NOFILE, &before));
+    assert_int_equal(0, setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}));
+    uint64_t limit = rf_memory_limit_again("", 4096);
+    assert_int_equal(0, setrlimit(RLIMIT_NOFILE, &before));
+    assert_int_equal(4096, limit);
+    assert_true(rf_memory_limit_again("", 4096) > 4096);
+}
+
 /* A process that is bound to one processor counts one. */
 static void affinity(void **state)
 {
@@ -82,7 +120,11 @@ static void threads(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(quotas), cmocka_unit_test(affinity),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(quotas),
+                                       cmocka_unit_test(affinity),
+                                       cmocka_unit_test(group_below_the_mount),
+                                       cmocka_unit_test(group_above_the_mount),
+                                       cmocka_unit_test(no_descriptors),
                                        cmocka_unit_test(threads)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
