@@ -182,6 +182,28 @@ def test_values_as_people_type_them(scratch):
     assert [yaml.safe_load(data[f"table-{name}.yaml"]).get("replication") for name in ("default", "carts", "plain")] == [{"n": 5}, {"n": 1}, None]
 
 
+def test_names_that_look_like_numbers(scratch):
+    (scratch / "values.yaml").write_text(
+        "image: {repository: r, tag: 20261228, pullSecrets: [20261228]}\ncluster: 20261228\nregion: 20261228\nsecret: 20261228\n"
+        "storage: {className: 20261228}\nracksFromZones: 'false'\nbackup: {enabled: true, claim: 20261228, tokenSecret: 20261228, keySecret: 20261228,\n"
+        "  serviceAccount: {name: 20261228}, options: [--name, 20261228]}\n")
+    text = render("-f", scratch / "values.yaml")
+    assert '"r:20261228"' in text and "e+07" not in text and not re.search('20261228(?!")', text) and "metadata.labels[" not in text
+    named = yaml.safe_load_all(run("helm", "template", "no", CHART, "--kube-version", "1.35.0", *VALUES))
+    assert {one["metadata"]["name"] for one in named} == {"no", "no-nodes"}
+
+
+@pytest.mark.parametrize(("values", "said"), [
+    ("image: {tag: 1.10}", "image.tag in quotes"), ("image: {tag: 1234e56}", "image.tag in quotes"), ("region: no", "region in quotes"),
+    ("replicas: -1", "replicas must"), ("replicas:", "replicas must"), ("onePerMachine: never", "true or false"),
+    ("backup: {keep: -14d}", "backup.keep must"), ("backup: {keep: 14}", "backup.keep must"), ("backup: {keep: 1y}", "backup.keep must"),
+    ("backup: {keep: 6M}", "backup.keep must"), ("backup: {deadlineSeconds: 23h}", "backup.deadlineSeconds must"),
+    pytest.param(f"seeds: {['a:7444'] * 33}", "at most 32", id="seeds")])
+def test_values_that_would_be_misread(scratch, values, said):
+    (scratch / "values.yaml").write_text(values)
+    assert said in render(*VALUES, *BACKUP, "--set", "backup.claim=c", "-f", scratch / "values.yaml", code=1)
+
+
 def backup_pod(*words):
     return objects(*BACKUP, *words)["CronJob", "ringfort-backup"]["spec"]["jobTemplate"]["spec"]["template"]
 

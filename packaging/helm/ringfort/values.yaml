@@ -1,7 +1,7 @@
 image:
   # Required: where you have pushed the image of packaging/Containerfile.
   repository: ""
-  # Default: the chart's appVersion.
+  # Default: the chart's appVersion. Put a tag or a name in quotes if it looks like a number: YAML reads 1.0 as 1, and 010 as 8.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []

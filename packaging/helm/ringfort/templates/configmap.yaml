@@ -1,7 +1,8 @@
+{{- include "ringfort.values" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels:
     {{- include "ringfort.labels" . | nindent 4 }}
 data:

@@ -1,3 +1,4 @@
+{{- include "ringfort.values" . -}}
 {{- if .Values.backup.enabled }}
 {{- $backup := .Values.backup }}
 {{- if eq (empty $backup.s3.url) (empty $backup.claim) }}
@@ -65,7 +66,7 @@ spec:
           volumes:
             - name: ca
               secret:
-                secretName: {{ .Values.secret | default .Release.Name }}
+                secretName: {{ .Values.secret | default .Release.Name | quote }}
                 # Not the keys of the nodes.
                 items:
                   - {key: ca.crt, path: ca.crt}

@@ -1,3 +1,4 @@
+{{- include "ringfort.values" . -}}
 {{- if and .Values.backup.enabled (.Values.backup.serviceAccount).annotations }}
 apiVersion: v1
 kind: ServiceAccount

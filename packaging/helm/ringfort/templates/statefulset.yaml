@@ -1,3 +1,4 @@
+{{- include "ringfort.values" . -}}
 {{- /* An older release would put all pods in one rack, and after its upgrade the nodes would refuse their new racks. */}}
 {{- if and .Values.racksFromZones (semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version) }}
 {{- fail "Kubernetes tells a pod its zone only from release 1.35 on; set racksFromZones to false" }}
@@ -10,7 +11,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels:
     {{- include "ringfort.labels" . | nindent 4 }}
 spec:
@@ -94,7 +95,7 @@ spec:
       volumes:
         - name: config
           configMap:
-            name: {{ .Release.Name }}
+            name: {{ .Release.Name | quote }}
             items:
               - {key: ringfort.yaml, path: ringfort.yaml}
               - {key: start.sh, path: start.sh}
@@ -105,7 +106,7 @@ spec:
               {{- end }}
         - name: secret
           secret:
-            secretName: {{ .Values.secret | default .Release.Name }}
+            secretName: {{ .Values.secret | default .Release.Name | quote }}
             # 0440: a node refuses a key that every user may read.
             defaultMode: 288
   volumeClaimTemplates:
@@ -114,7 +115,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
