@@ -15,7 +15,7 @@ import sys
 import time
 
 BIN = pathlib.Path(os.environ["RINGFORT_BIN"])
-SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm", "purge"]
+SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topology", "calm", "purge", "partial"]
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"],
           ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"],
           ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"],

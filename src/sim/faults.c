@@ -171,7 +171,7 @@ static void disturb_engines(struct rf_sim *sim)
 
 void rf_sim_fault(struct rf_sim *sim)
 {
-    if (!sim->load) {
+    if (!sim->load || sim->options.scenario == RF_SIM_PARTIAL) {
         return;
     }
     if (sim->now_us < CALM_US) {
@@ -224,6 +224,7 @@ void rf_sim_fault(struct rf_sim *sim)
             chaos(sim);
         }
         break;
+    case RF_SIM_PARTIAL:
     case RF_SIM_SCHEDULE:
     default:
         rf_unreachable();

@@ -18,7 +18,7 @@
 
 static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
-    "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge] [--gossip-only] [--loss PPM]\n"
+    "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge|partial] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
     "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
@@ -52,8 +52,8 @@ struct arguments {
 };
 
 /* By enum rf_sim_scenario. */
-static const char *const scenarios[] = {"chaos",    "calm",     "hints", "rot",  "repair",
-                                        "topology", "operated", "rack",  "purge"};
+static const char *const scenarios[] = {"chaos",    "calm",     "hints", "rot",   "repair",
+                                        "topology", "operated", "rack",  "purge", "partial"};
 
 /* An assertion of the core ends the process: say which seed it was. */
 static char running[8192];
@@ -213,6 +213,11 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
         } else {
             i++;
         }
+    }
+    if (arguments->scenario == RF_SIM_PARTIAL && arguments->nodes != 0 &&
+        (arguments->nodes < 3 || arguments->nodes > 16)) {
+        fputs("ringfort-sim: the scenario partial takes 3 to 16 nodes\n", stderr);
+        return false;
     }
     if (arguments->restore && (arguments->scenario == RF_SIM_RACK || arguments->schedule != 0)) {
         fputs("ringfort-sim: --restore goes with neither the scenario rack nor a schedule\n",

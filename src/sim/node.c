@@ -14,7 +14,7 @@
 #define MAX_REQUESTS 96u
 #define LATE_MS 1000u /* how much of a request's age a node may miss, besides what its link hides */
 
-static struct rf_time clock_of(const struct rf_sim *sim, const struct rf_sim_node *node)
+struct rf_time rf_sim_clock_of(const struct rf_sim *sim, const struct rf_sim_node *node)
 {
     uint64_t wall_ms = RF_SIM_EPOCH_MS + sim->now_us / 1000;
     return (struct rf_time){.mono_us = node->mono_us + sim->now_us,
@@ -170,7 +170,7 @@ static void route_stored(struct rf_sim *sim, struct rf_sim_node *node, uint32_t 
 static void kick_sync(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard)
 {
     if (node->syncing[shard] ||
-        !rf_sim_store_sync_begin(node->store, shard, clock_of(sim, node).mono_us)) {
+        !rf_sim_store_sync_begin(node->store, shard, rf_sim_clock_of(sim, node).mono_us)) {
         return;
     }
     node->syncing[shard] = true;
@@ -376,8 +376,11 @@ static void do_effect(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
         count_death(sim, effect);
         mail_to_others(sim, node, machine, effect);
         break;
-    case RF_FX_STORAGE:
     case RF_FX_CLOCK:
+        node->clock = effect->as.clock;
+        mail_to_others(sim, node, machine, effect);
+        break;
+    case RF_FX_STORAGE:
     case RF_FX_CHANGES:
     case RF_FX_DIFFERS:
         mail_to_others(sim, node, machine, effect);
@@ -482,7 +485,7 @@ void rf_sim_run_machine(struct rf_sim *sim, struct rf_sim_node *node, uint32_t m
 {
     struct rf_sim_machine *state = &node->machines[machine];
     struct rf_effects      effects = {.list = sim->effects, .max = RF_SIM_EFFECTS};
-    struct rf_time         now = clock_of(sim, node);
+    struct rf_time         now = rf_sim_clock_of(sim, node);
     enum rf_rc             rc = RF_OK;
     sim->latest_ms = now.wall_ms > sim->latest_ms ? now.wall_ms : sim->latest_ms;
     state->run_at_us = UINT64_MAX;
@@ -635,6 +638,7 @@ static void start_control(struct rf_sim *sim, struct rf_sim_node *node)
         .features = RF_FEATURES,
     };
     struct rf_row state = {0};
+    node->clock = (struct rf_clock_verdict){0};
     make_member(sim, node, &config.self);
     node->name_hash = rf_member_name_hash(config.self.name);
     if (durable_meta(node, RF_KEY_CLUSTER, &state)) {
@@ -687,10 +691,10 @@ static void plan_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t sha
 
 void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard)
 {
-    struct rf_time now = rf_shard_confirmed_time(node->shards[shard], clock_of(sim, node));
+    struct rf_time now = rf_shard_confirmed_time(node->shards[shard], rf_sim_clock_of(sim, node));
     if (sim->options.storage) {
         rf_sim_store_set_outage(node->store, shard, rf_shard_misses_owner(node->shards[shard]),
-                                clock_of(sim, node).wall_ms);
+                                rf_sim_clock_of(sim, node).wall_ms);
     }
     rf_sim_store_work(node->store, shard, now);
     struct rf_sim_feed *feed = rf_sim_store_feed(node->store);

@@ -8,6 +8,7 @@
 #include "sim/sim_private.h"
 
 #define CUT_US 30000000u
+#define RECOVERY_US 30000000u /* after a cut: the longest time for which a circuit stays open */
 #define CUT_WITH_LULLS_US 400000000u /* beyond the purge of a lull */
 
 /* Other things follow from the remainders of the seed, so the regions take theirs from its hash. */
@@ -114,6 +115,14 @@ void rf_sim_maybe_cut(struct rf_sim *sim)
     self->cut_region = (uint32_t)rf_sim_random(sim, RF_SIM_REGIONS);
     self->cut_ways = rf_sim_chance(sim, 700000) ? 3 : 1 + (uint32_t)rf_sim_random(sim, 2);
     self->cut_until_us = sim->now_us + rf_sim_random(sim, is_purge ? CUT_WITH_LULLS_US : CUT_US);
+    self->cut_spares = rf_sim_chance(sim, 500000) ? self->cut_region
+                                                  : (uint32_t)rf_sim_random(sim, RF_SIM_REGIONS);
+    for (uint32_t r = 0; r < RF_SIM_REGIONS; r++) {
+        if (r != self->cut_region && r != self->cut_spares) {
+            self->severed_until_us[r][self->cut_region] = self->cut_until_us;
+            self->severed_until_us[self->cut_region][r] = self->cut_until_us;
+        }
+    }
     sim->result.cuts++;
 }
 
@@ -122,9 +131,9 @@ uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t t
     const struct rf_sim_regions *self = &sim->regions;
     uint32_t                     a = rf_sim_region(sim, from), b = rf_sim_region(sim, to);
     uint32_t way = (a == self->cut_region ? 1u : 0u) | (b == self->cut_region ? 2u : 0u);
-    return a == b                                                            ? 0
-           : sim->now_us < self->cut_until_us && (way & self->cut_ways) != 0 ? UINT64_MAX
-                                                                             : self->delay_us;
+    bool     is_cut = sim->now_us < self->cut_until_us && (way & self->cut_ways) != 0 &&
+                  (a == self->cut_region ? b : a) != self->cut_spares;
+    return a == b ? 0 : is_cut ? UINT64_MAX : self->delay_us;
 }
 
 static bool serves_itself(const struct rf_sim *sim, const struct rf_regions *named, uint32_t node)
@@ -147,7 +156,18 @@ bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node)
 
 bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)
 {
-    return sim->result.cuts != 0 && rf_sim_needs_wan(sim, node);
+    const uint64_t          *until_us = sim->regions.severed_until_us[rf_sim_region(sim, node)];
+    struct rf_table          table = rf_sim_table_in(sim, &sim->map);
+    const struct rf_regions *regions = &table.side[0].regions;
+    bool                     is_severed = false;
+    for (uint32_t r = 0; r < RF_SIM_REGIONS; r++) {
+        uint32_t place = rf_regions_find(regions, rf_sim_region_id(sim, r));
+        bool     serves =
+            regions->scope == RF_QUORUM_HOME ? place == regions->home : place != regions->n;
+        is_severed =
+            is_severed || (serves && until_us[r] != 0 && sim->now_us < until_us[r] + RECOVERY_US);
+    }
+    return is_severed && rf_sim_needs_wan(sim, node);
 }
 
 /* ---- Promises ------------------------------------------------------------------------------- */

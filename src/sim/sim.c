@@ -714,6 +714,8 @@ static void begin(struct rf_sim *sim)
     }
     if (sim->options.scenario == RF_SIM_PURGE) {
         rf_sim_play_lulls(sim);
+    } else if (sim->options.scenario == RF_SIM_PARTIAL) {
+        rf_sim_play_partial(sim);
     }
 }
 

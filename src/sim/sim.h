@@ -19,6 +19,7 @@ enum rf_sim_scenario {
     RF_SIM_RACK, /* a rack is lost and returns, one of its nodes without its disk, and a node joins: every request must
                         succeed. For clusters of any size, which begin with their first map. */
     RF_SIM_PURGE, /* bursts of chaos with messages that are held up, and lulls in which dead rows are purged */
+    RF_SIM_PARTIAL, /* one fault at a time that no heartbeat shows: wrong clocks in a whole rack or region, and lost routes */
     RF_SIM_SCHEDULE, /* a fixed order of events for one rule of siblings: four nodes, the real database */
 };
 

@@ -84,31 +84,32 @@ struct rf_sim_machine {
 };
 
 struct rf_sim_node {
-    uint32_t              index;
-    uint64_t              id;
-    bool                  up;
-    bool                  idle;        /* no part of the cluster now: only the operator starts it */
-    bool                  full;        /* the model store refuses new values */
-    uint32_t              incarnation; /* +1 at each start and crash */
-    uint64_t              name_hash;   /* as in its certificate */
-    uint64_t              generation;
-    uint64_t              epoch;           /* of the last map that it has used */
-    bool                  is_first;        /* it has the store with which it made the cluster */
-    uint64_t              cluster;         /* durable: the one that its identity names */
-    uint64_t              open_at_us;      /* it serves clients since then; UINT64_MAX: not yet */
-    int64_t               skew_ms;         /* of the wall clock */
-    uint64_t              mono_us;         /* monotonic clock = this + virtual time */
-    uint64_t              slow_us;         /* extra delay of everything this node sends */
-    uint64_t              sync_us;         /* extra time of a sync */
-    uint64_t              paused_until_us; /* machines do not run before */
-    uint64_t              sent_bytes;
-    struct rf_control    *control;
-    struct rf_shard      *shards[RF_SIM_SHARDS_MAX];
-    struct rf_sim_store  *store; /* NULL in gossip at scale */
-    bool                  syncing[RF_SIM_SHARDS_MAX];
-    struct rf_sim_machine machines[RF_SIM_SHARDS_MAX + 1];
-    uint64_t              takes; /* how often its store has got rows of a partner */
-    char                  address[RF_ADDR_MAX + 1];
+    uint32_t                index;
+    uint64_t                id;
+    bool                    up;
+    bool                    idle; /* no part of the cluster now: only the operator starts it */
+    bool                    full; /* the model store refuses new values */
+    uint32_t                incarnation; /* +1 at each start and crash */
+    uint64_t                name_hash;   /* as in its certificate */
+    uint64_t                generation;
+    uint64_t                epoch;           /* of the last map that it has used */
+    bool                    is_first;        /* it has the store with which it made the cluster */
+    uint64_t                cluster;         /* durable: the one that its identity names */
+    uint64_t                open_at_us;      /* it serves clients since then; UINT64_MAX: not yet */
+    int64_t                 skew_ms;         /* of the wall clock */
+    uint64_t                mono_us;         /* monotonic clock = this + virtual time */
+    uint64_t                slow_us;         /* extra delay of everything this node sends */
+    uint64_t                sync_us;         /* extra time of a sync */
+    uint64_t                paused_until_us; /* machines do not run before */
+    uint64_t                sent_bytes;
+    struct rf_clock_verdict clock; /* the last one of its control machine */
+    struct rf_control      *control;
+    struct rf_shard        *shards[RF_SIM_SHARDS_MAX];
+    struct rf_sim_store    *store; /* NULL in gossip at scale */
+    bool                    syncing[RF_SIM_SHARDS_MAX];
+    struct rf_sim_machine   machines[RF_SIM_SHARDS_MAX + 1];
+    uint64_t                takes; /* how often its store has got rows of a partner */
+    char                    address[RF_ADDR_MAX + 1];
 };
 
 struct rf_sim_view {
@@ -180,6 +181,9 @@ struct rf_sim_regions {
     uint64_t delay_us;                 /* between two regions, one way */
     uint64_t cut_until_us;
     uint32_t cut_region;
+    uint32_t cut_spares; /* the region that it still reaches; itself: none */
+    uint64_t severed_until_us[RF_SIM_REGIONS]
+                             [RF_SIM_REGIONS]; /* the last cut between two; 0: none */
     uint32_t cut_ways;                /* 1: what it sends is lost; 2: what it gets; 3: both */
     uint64_t void_us[RF_SIM_REGIONS]; /* what its clients were promised before then is lost */
     uint64_t switched_off;            /* a bit for each node of the region that is being given up */
@@ -221,6 +225,7 @@ struct rf_sim_op {
     bool                 misuse;       /* … but another content */
     bool                 repeated;     /* it is the source of another one */
     struct rf_version    only;         /* of a source with a key: its version, when that is known */
+    uint64_t acked_ms, acked_hlc;      /* of a write that the lag of regions covers; else 0 */
     /* Stamped writes; stamped.c. */
     struct rf_version stamp; /* 0: this try has none */
     bool              passed,
@@ -309,10 +314,11 @@ struct rf_sim {
     uint32_t            ready;
     uint64_t            trace; /* hash of all that happened */
     /* Workload. */
-    struct rf_sim_client clients[RF_SIM_CLIENTS_MAX];
-    uint32_t             n_clients, n_keys;
-    bool                 load;             /* clients go on */
-    uint32_t             spared;           /* node that no client uses; n_nodes: none */
+    struct rf_sim_client      clients[RF_SIM_CLIENTS_MAX];
+    uint32_t                  n_clients, n_keys;
+    bool                      load;             /* clients go on */
+    uint32_t                  spared;           /* node that no client uses; n_nodes: none */
+    const struct rf_sim_node *only_coordinator; /* that all clients use; NULL: any */
     uint64_t          keyed[RF_SIM_KEYED]; /* numbers of the last ones, which any client repeats */
     struct rf_sim_op *ops;
     uint64_t          n_ops, cap_ops;
@@ -386,8 +392,9 @@ static inline uint32_t rf_sim_index_of(uint64_t id)
 uint32_t rf_sim_node_by_id(const struct rf_sim *sim, uint64_t id); /* n_nodes: unknown */
 
 /* --- node.c */
-void rf_sim_node_init(struct rf_sim *sim, uint32_t index);
-void rf_sim_node_fini(struct rf_sim *sim, struct rf_sim_node *node);
+struct rf_time rf_sim_clock_of(const struct rf_sim *sim, const struct rf_sim_node *node);
+void           rf_sim_node_init(struct rf_sim *sim, uint32_t index);
+void           rf_sim_node_fini(struct rf_sim *sim, struct rf_sim_node *node);
 /* Fills or frees its disk, and informs its control machine. */
 void rf_sim_node_set_full(struct rf_sim *sim, struct rf_sim_node *node, bool full);
 void rf_sim_node_start(struct rf_sim *sim, struct rf_sim_node *node);
@@ -578,6 +585,10 @@ void rf_sim_follow_region_loss(struct rf_sim *sim, bool has_open_command);
 void rf_sim_end_region_loss(struct rf_sim *sim);
 /* Plans that all nodes of a random region join, if it has no owners. */
 void rf_sim_rebuild_region(struct rf_sim *sim);
+
+/* --- partial.c */
+/* Plays the scenario `partial`, whose load has begun. */
+void rf_sim_play_partial(struct rf_sim *sim);
 
 /* --- lulls.c */
 /* Plays the scenario `purge`, whose load has begun. */

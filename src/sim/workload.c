@@ -522,7 +522,8 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
         client_later(sim, client, rf_sim_random(sim, 200000));
         return;
     }
-    uint32_t node = (uint32_t)rf_sim_random(sim, sim->n_nodes);
+    uint32_t node = sim->only_coordinator != NULL ? sim->only_coordinator->index
+                                                  : (uint32_t)rf_sim_random(sim, sim->n_nodes);
     uint64_t again = sim->clients[client].again;
     bool     is_far = again != 0 &&
                   rf_sim_scope(sim, sim->ops[again - 1].node) != rf_sim_scope(sim, node) &&
@@ -788,10 +789,12 @@ static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
     /* A write that is sent again keeps its client's timestamp, which may have outlived tombstone_grace in a cut. */
     bool stale = reply->rc == RF_TIMESTAMP_TOO_OLD && op->source != 0 &&
                  op->timestamp_ms + sim->table.tombstone_grace_ms < sim->latest_ms;
+    /* A request whose quorum lies beyond a cut gets too few answers, and no other error. */
+    bool severed = (reply->rc == RF_REPLICA_TIMEOUT || reply->rc == RF_QUORUM_UNAVAILABLE) &&
+                   rf_sim_may_be_cut_off(sim, node->index);
     return !rf_sim_is_calm(sim) || left || met || far || partly || stale || op->misuse ||
            rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
-           reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) ||
-           (crosses && sim->result.cuts != 0);
+           reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) || severed;
 }
 
 /* A reply to a client that is not in the history. */
@@ -836,6 +839,10 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
         check_written(sim, op, reply);
     }
     bool acked = op->state == RF_SIM_OP_ACKED;
+    if (acked && op->kind != RF_CLIENT_GET && op->timestamp_ms == 0) {
+        op->acked_ms = RF_SIM_EPOCH_MS + sim->now_us / 1000;
+        op->acked_hlc = reply->row.version.hlc;
+    }
     sim->result.acked += acked;
     sim->result.failed += op->state == RF_SIM_OP_NOT_APPLIED;
     sim->result.unknown += op->state == RF_SIM_OP_UNKNOWN;
@@ -847,8 +854,9 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
     sim->trace = rf_hash64(rf_slice(facts, sizeof(facts)), sim->trace);
     client_done(sim, op);
     /* One who tries again waits, or a cluster without a quorum would see nothing else. */
-    uint64_t rest_us =
-        sim->clients[op->client].again != 0 && op->keyed && !op->falls_back ? 300000 : 40000;
+    bool waits = sim->clients[op->client].again != 0 && op->keyed && !op->falls_back;
+    /* At that pace each item still changes about every second, and long faults stay cheap. */
+    uint64_t rest_us = waits || sim->options.scenario == RF_SIM_PARTIAL ? 300000 : 40000;
     client_later(sim, op->client, rf_sim_random(sim, rest_us));
 }
 

@@ -559,6 +559,8 @@ static struct rf_result dispatch(struct rf_model_store *store, const struct rf_s
     case RF_STORE_FORGET_MARKS:
         return rf_model_forget_marks(store, op, done);
     case RF_STORE_LIST_LOSSES:
+        done->status = RF_STORE_ABSENT;
+        return rf_result(RF_OK);
     case RF_STORE_END_LOSS:
         return rf_result(RF_OK); /* FAILED: the model loses nothing, and keeps no losses */
     case RF_STORE_FENCE_BALLOTS:
