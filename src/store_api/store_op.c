@@ -160,8 +160,12 @@ struct rf_slice rf_store_done_trace(const struct rf_store_done *done)
 
 uint64_t rf_scan_check(const struct rf_scan_op *op, uint64_t item, const struct rf_row *row)
 {
-    bool is_wanted = op->items.size == 0 || rf_row_ids_have(op->items, item);
-    return is_wanted ? rf_row_check(item, row, op->window.to == 0 ? RF_WINDOW_ALL : op->window) : 0;
+    bool             is_wanted = op->items.size == 0 || rf_row_ids_have(op->items, item);
+    struct rf_window window = op->window.to == 0 ? RF_WINDOW_ALL : op->window;
+    if (op->with_newer && row->version.hlc > window.to) {
+        window.to = row->version.hlc;
+    }
+    return is_wanted ? rf_row_check(item, row, window) : 0;
 }
 
 void rf_gather_row(struct rf_buf *found, enum rf_gather gather, const struct rf_row *row,

@@ -295,6 +295,8 @@ struct rf_scan_op {
     uint32_t max_bytes;
     /* Without it, SUMS and IDS may also count versions that were replaced lately. */
     bool exact;
+    /* A row above the window counts, too, since it may have replaced one inside. Not where the replaced versions are counted. */
+    bool with_newer;
     /* Gathers what can be read where rows may be lost, instead of CANNOT_SAY. */
     bool ignore_losses;
     /* With it: only if all losses are those of a volatile engine. Otherwise the rows may be outdated ones, as from a snapshot. */

@@ -176,16 +176,36 @@ static void append_joined(struct rf_buf *spans, struct rf_span range)
     }
 }
 
+/* A comparison of everything reads the rows. The list of recent versions tells what has arrived, and not what is still there. */
+static bool is_from_start(const struct rf_compare *compare)
+{
+    return compare->window.from == 0;
+}
+
+/* Does the lag of a region rest on this comparison? An item that changes all the time is always above the window, and no hint or read
+ * brings it to another region (X10). */
+static bool proves_lag(const struct rf_control *control, const struct rf_compare *compare)
+{
+    const struct rf_ring  *ring = control->view->ring;
+    const struct rf_table *table = rf_view_table_by_id(control->view, compare->table);
+    uint16_t               member = rf_ring_by_node(ring, compare->partner);
+    return table != NULL && table->has_far_owners && member != RF_NO_MEMBER &&
+           ring->regions[member] != ring->own_region;
+}
+
 void rf_compare_add_up(struct rf_control *control, struct rf_compare *compare, enum rf_summing how,
                        rf_survey_end *end)
 {
     struct rf_buf joined = {0};
     rf_assert(compare->used && compare->spans.size != 0);
     struct rf_slice    spans = rf_buf_slice(&compare->spans);
-    struct rf_store_op op = {
-        .kind = RF_STORE_SCAN,
-        .table = compare->table,
-        .as.scan = {.gather = RF_GATHER_SUMS, .window = compare->window, .spans = spans}};
+    struct rf_store_op op = {.kind = RF_STORE_SCAN,
+                             .table = compare->table,
+                             .as.scan = {.gather = RF_GATHER_SUMS,
+                                         .window = compare->window,
+                                         .exact = is_from_start(compare),
+                                         .with_newer = proves_lag(control, compare),
+                                         .spans = spans}};
     if (how != RF_SUM_PARTS && control->config.repair_bandwidth != 0 &&
         !rf_survey_is_recent(control, compare->window)) {
         op.as.scan.max_bytes = STEP_BYTES;
@@ -214,6 +234,8 @@ static void list(struct rf_control *control, struct rf_compare *compare, struct 
                  rf_survey_end *end)
 {
     scan.window = compare->window;
+    scan.exact = is_from_start(compare);
+    scan.with_newer = proves_lag(control, compare);
     scan.spans = rf_buf_slice(&compare->spans);
     const struct rf_store_op op = {.kind = RF_STORE_SCAN, .table = compare->table, .as.scan = scan};
     rf_survey_scan(control, &compare->survey, &op, rf_compare_keys(compare), end);

@@ -56,9 +56,8 @@ void rf_api_put_region_metrics(struct rf_buf *body, const struct rf_control_host
                 continue;
             }
             if (!has_family) {
-                rf_api_metric_family(
-                    body, "ringfort_region_lag_seconds",
-                    "This node has each item that the region last wrote longer ago.");
+                rf_api_metric_family(body, "ringfort_region_lag_seconds",
+                                     "This node has what the region acknowledged longer ago.");
             }
             has_family = true;
             struct rf_slice name = rf_map_region_name(map, table->side[0].regions.ids[r]);
