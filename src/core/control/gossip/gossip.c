@@ -261,8 +261,10 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
 void rf_gossip_round(struct rf_control *control)
 {
     rf_assert(control->cluster != 0);
-    struct rf_node_entry *partner = choose_partner(control);
-    struct rf_buf        *body = partner == NULL ? NULL : rf_control_body(control);
+    uint64_t              voter = rf_twin_next_voter(control);
+    struct rf_node_entry *partner =
+        voter != 0 ? rf_members_by_node(&control->members, voter) : choose_partner(control);
+    struct rf_buf *body = partner == NULL ? NULL : rf_control_body(control);
     control->members.gossips_with = body == NULL ? 0 : rf_entry_member(partner)->node;
     if (body == NULL) {
         return;
@@ -405,7 +407,7 @@ static void on_ack(struct rf_control *control, const struct rf_message *message,
         answer_digest(control, message, &reader);
     } else if (hash == control->members.set_hash) {
         take_heartbeats(control, &reader);
-        rf_twin_exchanged(control);
+        rf_twin_exchanged(control, message->from);
     } else {
         send_digest(control, message);
     }
@@ -420,7 +422,7 @@ static void on_delta(struct rf_control *control, const struct rf_message *messag
         !rf_gossip_take_entries(control, &reader, (uint32_t)n)) {
         return;
     }
-    rf_twin_exchanged(control);
+    rf_twin_exchanged(control, message->from);
     uint64_t       n_wants = rf_get_varint(&reader);
     struct rf_buf *list = rf_control_body(control);
     if (n_wants == 0 || n_wants > DELTA_ENTRIES_MAX || list == NULL) {

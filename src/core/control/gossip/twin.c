@@ -75,11 +75,66 @@ void rf_twin_address(struct rf_control *control, uint64_t node)
                        : twin->addresses[control->now.mono_us % twin->n_addresses];
 }
 
-void rf_twin_exchanged(struct rf_control *control)
+static bool has_met(const struct rf_control *control, uint64_t node)
 {
+    bool has = node == control->config.self.node;
+    for (uint32_t i = 0; i < control->twin.n_met; i++) {
+        has = has || control->twin.met[i] == node;
+    }
+    return has;
+}
+
+/* Neighbours that were off together have the same old map. Most voters know a newer one, unless `cluster recover` has gone on without
+ * them; so where there are several regions, another one must answer, too. */
+static bool has_met_enough(const struct rf_control *control, const uint64_t *voters,
+                           uint32_t n_voters)
+{
+    uint64_t own_region = rf_rack_region_id(control->config.self.rack);
+    uint32_t n_met = 0, n_far = 0, n_far_met = 0;
+    for (uint32_t i = 0; i < n_voters; i++) {
+        bool is_far =
+            rf_rack_region_id(rf_map_find(control->members.map, voters[i])->rack) != own_region;
+        bool is_met = has_met(control, voters[i]);
+        n_met += is_met;
+        n_far += is_far;
+        n_far_met += is_far && is_met;
+    }
+    return 2 * n_met > n_voters && (n_far == 0 || n_far_met != 0);
+}
+
+/* After each pass over the voters, one turn goes to any member: all voters may be down. */
+uint64_t rf_twin_next_voter(struct rf_control *control)
+{
+    uint64_t voters[RF_VOTERS_MAX];
+    uint32_t n_voters = control->twin.unconfirmed ? rf_map_voters(control->members.map, voters) : 0;
+    while (n_voters != 0) {
+        uint32_t turn = control->twin.n_asked++ % (n_voters + 1);
+        if (turn == n_voters) {
+            break;
+        }
+        if (!has_met(control, voters[turn])) {
+            return voters[turn];
+        }
+    }
+    return 0;
+}
+
+void rf_twin_exchanged(struct rf_control *control, uint64_t node)
+{
+    struct rf_twin *twin = &control->twin;
+    if (!twin->unconfirmed) {
+        return;
+    }
+    uint64_t voters[RF_VOTERS_MAX];
+    uint32_t n_voters = rf_map_voters(control->members.map, voters);
+    for (uint32_t i = 0; i < n_voters && twin->n_met < RF_VOTERS_MAX; i++) {
+        if (voters[i] == node && !has_met(control, node)) {
+            twin->met[twin->n_met++] = node;
+        }
+    }
     bool old_map = control->members.newest_epoch > control->members.map->epoch;
-    control->twin.unconfirmed =
-        control->twin.unconfirmed && (control->twin.address != NULL || old_map);
+    twin->unconfirmed =
+        twin->address != NULL || old_map || !has_met_enough(control, voters, n_voters);
 }
 
 bool rf_twin_may_serve(const struct rf_control *control)

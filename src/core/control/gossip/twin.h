@@ -3,6 +3,7 @@
 #define RF_CORE_CONTROL_GOSSIP_TWIN_H
 
 #include "core/control/gossip/members.h"
+#include "ring/map_voters.h"
 
 struct rf_control;
 
@@ -20,10 +21,13 @@ struct rf_twin {
     bool        unproven;   /* the claim counts only if a process answers at its address */
     bool        ended;      /* the host is ending this process */
     bool
-        unconfirmed; /* at a start with data: no member has confirmed yet that it is not from the past */
+        unconfirmed; /* at a start with data: too few members have confirmed that it is not from the past */
     uint64_t serve_at_us; /* `unconfirmed` ends then, unless a claim is open; 0: not set yet */
     char     addresses[RF_TWIN_ADDRESSES][RF_ADDR_MAX + 1];
     uint32_t n_addresses;
+    uint64_t met
+        [RF_VOTERS_MAX]; /* voters with which an exchange is complete, while `unconfirmed` is set */
+    uint32_t n_met, n_asked;
 };
 
 /* rf_state_load calls this with the node's own entry from the last run. It sets `unconfirmed`, so the node does not serve yet. If
@@ -38,10 +42,12 @@ void rf_twin_set_generation(struct rf_control *control, uint64_t generation);
 /* While `unconfirmed` is set, the shards have no view and know no member's address. So this turns the last effect, a SEND to `node`,
  * into a SEND_ADDR. When half of `addresses` is in use, the message goes to one of those addresses, which may be another member's. */
 void rf_twin_address(struct rf_control *control, uint64_t node);
-/* Called when an exchange of gossip is complete. Clears `unconfirmed`, unless a claim is open (see twin.c) or a member has a newer
+/* While `unconfirmed` is set: the voter to gossip with next. 0: any member will do. */
+uint64_t rf_twin_next_voter(struct rf_control *control);
+/* Called when an exchange of gossip with the node is complete. When enough voters were met, it clears `unconfirmed`, unless a claim is open (see twin.c) or a member has a newer
  * map, which may have revoked a client's rights. After three intervals of gossip (at least 1 s) rf_twin_run clears `unconfirmed`
  * without an exchange and without that map, unless a claim is open. */
-void rf_twin_exchanged(struct rf_control *control);
+void rf_twin_exchanged(struct rf_control *control, uint64_t node);
 /* May this node serve requests (rule L7 of core/control/streaming/README.md)? */
 bool rf_twin_may_serve(const struct rf_control *control);
 void rf_twin_run(struct rf_control *control); /* in every step */

@@ -273,6 +273,7 @@ static void introduce(struct rf_control *control, uint64_t node, const struct rf
 {
     rf_assert(control->cluster != 0 && node != control->config.self.node);
     rf_control_send(control, node, RF_MSG_FORM_ASK, body)->request_id = control->forming.question;
+    rf_twin_address(control, node);
 }
 
 static const struct rf_member *own_entry(const struct rf_control *control)
