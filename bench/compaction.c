@@ -157,7 +157,8 @@ static void worker_main(void *argument)
 static uint32_t turn_jobs(struct ringfort *ringfort)
 {
     uint32_t busy = 0;
-    rf_store_set_time(ringfort->store, (struct rf_time){.wall_ms = ringfort->bench->time_ms});
+    rf_store_set_time(ringfort->store, (struct rf_time){.wall_ms = ringfort->bench->time_ms},
+                      ringfort->bench->time_ms);
     for (uint32_t w = 0; w < WORKERS; w++) {
         struct worker *worker = &ringfort->workers[w];
         if (worker->job != NULL && worker->done) {

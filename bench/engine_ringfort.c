@@ -299,7 +299,7 @@ static void *open_handle(const struct bench_settings *settings, bool clustered)
     handle->store = rf_db_store(handle->db, 0);
     handle->clustered = clustered;
     handle->hlc = rf_hlc_make(wall_ms(), 0);
-    rf_store_set_time(handle->store, rf_clock_now());
+    rf_store_set_time(handle->store, rf_clock_now(), rf_clock_now().wall_ms);
     uv_sem_init(&handle->progress, 0);
     start_helper(handle, &handle->log, log_main);
     start_helper(handle, &handle->jobs[0], job_main);

@@ -173,7 +173,7 @@ static struct rf_db *open_store(const char *name, uint64_t cache)
     snprintf(path, sizeof(path), "%s/%s", dir, name);
     rf_assert(rf_ok(rf_db_open(&config, &db, &error)));
     rf_assert(rf_ok(rf_db_add_table(db, &policy)));
-    rf_store_set_time(rf_db_store(db, 0), (struct rf_time){.wall_ms = 1000});
+    rf_store_set_time(rf_db_store(db, 0), (struct rf_time){.wall_ms = 1000}, 1000);
     return db;
 }
 

@@ -57,7 +57,7 @@ function describeLoad({figures}) {
 
 function row(node, i) {
   const health = node.state === "left" ? toned("quiet", "gone")
-    : !node.alive ? toned("bad", "down")
+    : !node.alive ? toned("bad", node.unreachable ? "unreachable from here" : "down")
     : node.circuit_open ? toned("warn", "not answering") : toned("good", "up");
   return [
     html("strong", {class: `dot ${color(node, i)}`}, node.name), health, toned(node.alive ? "" : "quiet", node.alive || node.state !== "normal" ? node.state : "–"),

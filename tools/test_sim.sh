@@ -96,6 +96,9 @@ runs() {
     sweep 3 --seconds 15 --regions --shards 1 --scenario purge --no-backups
     sweep 3 --seconds 10 --regions --shards 1 --scenario operated --counters
     sweep 3 --seconds 10 --regions --shards 1 --conditional
+    # Whole racks and regions have wrong clocks, and routes are lost that heartbeats go around.
+    sweep 9 --regions --shards 1 --scenario partial
+    sweep 6 --nodes 7 --shards 1 --scenario partial
     sweep 1 --nodes 24 --shards 1 --seconds 20 --scenario rack
     # Without faults no request may fail, and versions of each key stay in order, also in a longer run.
     sweep 3 --seconds 20 --scenario operated

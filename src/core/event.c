@@ -80,6 +80,7 @@ struct rf_event rf_event_for_others(const struct rf_effect *effect)
     case RF_FX_ALIVE:
         event.kind = RF_EV_ALIVE;
         event.as.peer.up = effect->as.up;
+        event.as.peer.is_unreachable = effect->as.is_unreachable;
         break;
     case RF_FX_STORAGE:
         event.kind = RF_EV_STORAGE;

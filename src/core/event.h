@@ -184,8 +184,9 @@ struct rf_event {
         } rate;
         struct {
             uint64_t              node;
-            bool                  up;      /* ALIVE, LINK */
-            enum rf_storage_state storage; /* STORAGE */
+            bool                  up;             /* ALIVE, LINK */
+            enum rf_storage_state storage;        /* STORAGE */
+            bool                  is_unreachable; /* ALIVE: as in the effect */
         } peer;
         struct {
             uint32_t           setting;   /* index in rf_control_config.seeds */
@@ -250,10 +251,13 @@ struct rf_effect {
     enum rf_effect_kind kind;
     uint64_t            node; /* SEND: receiver; ALIVE, STORAGE, MOVED: whom it is about */
     union {
-        struct rf_message       message;
-        struct rf_store_op      store;
-        struct rf_reply         reply;
-        bool                    up;         /* ALIVE */
+        struct rf_message  message;
+        struct rf_store_op store;
+        struct rf_reply    reply;
+        struct {
+            bool up;             /* ALIVE: requests may go to the member */
+            bool is_unreachable; /* they may not, although others still hear it */
+        };
         enum rf_storage_state   storage;    /* STORAGE */
         uint64_t                generation; /* GENERATION, RAISE */
         uint64_t                ticket;     /* TOPOLOGY */

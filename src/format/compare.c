@@ -9,8 +9,12 @@
 enum item_kind {
     ITEM_VALUE,
     ITEM_TOMBSTONE,
-    ITEM_SEEN, /* an entry of a set's history */
+    ITEM_SEEN,         /* an entry of a set's history */
+    ITEM_EARLY_MARKER, /* of a value that still lives */
 };
+
+/* The window ends some seconds before a replica reads its rows, and what has expired meanwhile may rightly be a marker. */
+#define MARKER_SLACK_MS 30000u
 
 struct item {
     enum item_kind    kind;
@@ -88,6 +92,10 @@ uint64_t rf_row_check(uint64_t item_hash, const struct rf_row *row, struct rf_wi
     }
     struct item item = {.version = row->version, .expiry_ms = row->expiry_ms};
     item.kind = (row->flags & RF_ROW_TOMBSTONE) != 0 ? ITEM_TOMBSTONE : ITEM_VALUE;
+    if ((row->flags & RF_ROW_MARKER) != 0 &&
+        row->expiry_ms > rf_hlc_ms(window.to) + MARKER_SLACK_MS) {
+        item.kind = ITEM_EARLY_MARKER;
+    }
     if (row->version.writer == 0 && !is_expired(window, row->expiry_ms)) {
         item.content = row->value; /* clients can give one version to two values */
     }

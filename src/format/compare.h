@@ -59,7 +59,7 @@ struct rf_row_id {
 #define RF_ROW_ID_SIZE 20u
 
 /* A number for the content of a row as far as it lies in the window; 0: nothing of it does. An expired value and the
- * marker that stands for it have the same check. Of a set, each value and each entry of its history counts alone, so
+ * marker that stands for it have the same check, and a value that still lives has another. Of a set, each value and each entry of its history counts alone, so
  * that what lies below the window may be missing, as when files with older versions are not read. */
 uint64_t rf_row_check(uint64_t item_hash, const struct rf_row *row, struct rf_window window);
 /* The id of a whole row. */

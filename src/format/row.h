@@ -99,6 +99,13 @@ static inline bool rf_row_live(const struct rf_row *row, uint64_t wall_ms)
  * < 0 when a is older, > 0 when newer. */
 int rf_row_compare(const struct rf_row *a, const struct rf_row *b);
 
+/* Should a store keep `a` rather than `b`? A value replaces its own marker, which a wrong clock may have made too early. */
+static inline bool rf_row_replaces(const struct rf_row *a, const struct rf_row *b)
+{
+    int order = rf_row_compare(a, b);
+    return order > 0 || (order == 0 && (b->flags & ~a->flags & RF_ROW_MARKER) != 0);
+}
+
 /* Bytes that rf_row_encode appends. */
 static inline size_t rf_row_size(const struct rf_row *row)
 {

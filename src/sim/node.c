@@ -691,12 +691,13 @@ static void plan_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t sha
 
 void rf_sim_work(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard)
 {
-    struct rf_time now = rf_shard_confirmed_time(node->shards[shard], rf_sim_clock_of(sim, node));
+    struct rf_time now = rf_shard_agreed_time(node->shards[shard], rf_sim_clock_of(sim, node));
     if (sim->options.storage) {
         rf_sim_store_set_outage(node->store, shard, rf_shard_misses_owner(node->shards[shard]),
                                 rf_sim_clock_of(sim, node).wall_ms);
     }
-    rf_sim_store_work(node->store, shard, now);
+    rf_sim_store_work(node->store, shard, now,
+                      rf_shard_confirmed_ms(node->shards[shard], rf_sim_clock_of(sim, node)));
     struct rf_sim_feed *feed = rf_sim_store_feed(node->store);
     const char         *broken = feed != NULL && shard == 0 ? rf_sim_feed_turn(feed) : NULL;
     if (broken != NULL) {

@@ -421,14 +421,15 @@ void rf_sim_store_read_end(struct rf_sim_store *store, uint32_t shard, struct rf
     end_read(store, shard, (uint32_t)rf_rng_below(rng, store->n_reads[shard]));
 }
 
-void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now)
+void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now,
+                       uint64_t confirmed_ms)
 {
     if (!store->config.engine) {
         rf_model_work(store->models[shard], now);
         return;
     }
     struct rf_store *one = rf_db_store(store->db, shard);
-    rf_store_set_time(one, now);
+    rf_store_set_time(one, now, confirmed_ms);
     if (shard == 0 && !store->config.waits_for_orders) {
         take_snapshot(store);
     }

@@ -63,7 +63,8 @@ void rf_sim_store_sync_end(struct rf_sim_store *store, uint32_t shard);
 bool rf_sim_store_read_begin(struct rf_sim_store *store, uint32_t shard);
 void rf_sim_store_read_end(struct rf_sim_store *store, uint32_t shard, struct rf_rng *rng);
 /* Flush and compaction: one piece of work of a shard, if any is due. */
-void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now);
+void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now,
+                       uint64_t confirmed_ms);
 /* The real database is to flush all rows. */
 void rf_sim_store_flush(struct rf_sim_store *store);
 /* The real database is to merge the files that it has, without a flush. */

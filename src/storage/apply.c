@@ -149,9 +149,10 @@ static bool apply_row(struct rf_store *store, struct rf_store_table *table,
             done->status = rf_repair_memo_refusal(&store->repairs, op->as.apply.row.version);
             return done->status != RF_STORE_FAILED;
         }
-        newer =
-            order > 0 || (search->best.flags & RF_ROW_SET) !=
-                             0; /* a row beside siblings is joined with them, also an older one */
+        bool revives = order == 0 && (search->best.flags & RF_ROW_MARKER) != 0 &&
+                       rf_row_live(&op->as.apply.row, store->place.confirmed_ms);
+        /* A row beside siblings is joined with them, also an older one. */
+        newer = order > 0 || revives || (search->best.flags & RF_ROW_SET) != 0;
     }
     /* A newer version may be lost: the coordinator stamps above all versions that may be (D7). */
     uint64_t lost =

@@ -193,9 +193,9 @@ void rf_store_cold_end(struct rf_store *store, struct rf_cold_read *read);
  * at most one flush, two merges and one deletion at a time. Each flush and merge holds its partition. A failed job changes
  * nothing. A flush or merge is tried again after a second, a deletion usually after a minute. */
 
-/* Sets the time, before job_begin. Thread: owner. @param now its wall_ms is what other members confirm
- * (rf_shard_confirmed_time): expired rows leave the disk by it. 0: not known, none do. */
-void rf_store_set_time(struct rf_store *store, struct rf_time now);
+/* Sets the time, before job_begin. Thread: owner. @param now its wall_ms is what another member agrees with (rf_shard_agreed_time); 0: not known.
+ * @param confirmed_ms what a majority confirms: expired rows leave the disk by it. 0: not known, none do. */
+void rf_store_set_time(struct rf_store *store, struct rf_time now, uint64_t confirmed_ms);
 /* The next job that is due; NULL when there is none that can begin now. Cheap when nothing is
  * due. Thread: owner. Blocks: no. */
 struct rf_job *rf_store_job_begin(struct rf_store *store);

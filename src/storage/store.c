@@ -125,11 +125,12 @@ static bool is_refused(const struct rf_store *store, const struct rf_store_table
     return op->layout != table->layout || rf_former_blocks(part);
 }
 
-void rf_store_set_time(struct rf_store *store, struct rf_time now)
+void rf_store_set_time(struct rf_store *store, struct rf_time now, uint64_t confirmed_ms)
 {
     rf_assert(now.mono_us / 1000 >= store->place.mono_ms);
     store->place.mono_ms = now.mono_us / 1000;
     store->place.wall_ms = now.wall_ms;
+    store->place.confirmed_ms = confirmed_ms;
     rf_stamps_set_time(store);
 }
 

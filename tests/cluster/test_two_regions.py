@@ -3,7 +3,7 @@ import time
 
 import pytest
 from harness.cluster import Cluster, each, until
-from harness.regions import catch_up, nodes_in, replication, values
+from harness.regions import catch_up, nodes_in, problems, replication, values
 from harness.tables import make_table
 
 
@@ -23,6 +23,7 @@ def test_regions_serve_through_a_cut_and_converge():
         for name, side in (("eu", eu), ("us", us)):
             assert side[0].put(name, "v", table="local").ok and side[1].put("both", name, table="local").ok
         assert values(us[1], "local") == {"gone": "v", "us": "v", "both": "us"}
+        until(lambda: "test_cut_off" in problems(us[0]), "health names the drill")
         cluster.cli("dev", "heal")
         healed = time.time()
         catch_up(us, "local", "eu", healed)

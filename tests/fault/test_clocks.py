@@ -7,6 +7,7 @@ import pytest
 import requests
 from harness.cluster import BIN, until
 from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
+from harness.mishaps import set_clock
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 pytestmark = pytest.mark.settings(SHORT_DEATH)  # deaths are part of the faults
@@ -23,13 +24,6 @@ def shifted(configured, **ms):
 
 DAY = 86_400_000
 HOUR = 3_600_000
-
-
-def set_clock(node, ms):
-    """Moves the running node's wall clock `ms` ahead of the machine's."""
-    node.configure({"clock.test_offset": f"{ms}ms"})
-    answer = node.request("POST", "/admin/v1/config/reload")
-    assert answer.status_code == 200, answer.text
 
 
 def answers(node):
@@ -195,3 +189,31 @@ def test_operator_accepts_the_clock(configured):
     cluster.cli("clock", "accept", "--url", n1.url, "--ca", str(cluster.dir / "ca.crt"), "--token", cluster.token)
     until(lambda: n1.put("key", "v").status_code == 201, "n1 writes")
     n1.wait_log("event=clock_accepted")
+
+
+@pytest.mark.slow
+def test_repair_brings_back_values_that_expired_too_early(configured):
+    """Two of three clocks are a majority, so their nodes remove the values. The third node was off, and still has them."""
+    cluster = configured()
+    *wrong, right = cluster.nodes
+    keys = [f"k{i}" for i in range(20)]
+    assert all(right.put(key, "v", ttl=3600, w=3).ok for key in keys)
+    cluster.ask(right, "repair", "start")  # the items are old enough to be compared
+    right.kill()
+    for node in wrong:
+        set_clock(node, DAY)
+    for node in wrong:
+        until(lambda node=node: cluster.ask(node, "flush") and cluster.ask(node, "compaction", "start") and
+              node.metric("ringfort_expired_values_total") == len(keys), f"{node.name} has removed the values")
+    for node in wrong:
+        set_clock(node, 0)
+    right.start()
+    cluster.settle()
+    cluster.ask(right, "repair", "start", "--full")
+    right.kill()
+    for node in wrong:  # the values must win in the log's replay and in a merge, too
+        node.kill()
+        node.start()
+        cluster.ask(node, "flush")
+        cluster.ask(node, "compaction", "start")
+        assert [node.value(key) for key in keys] == [b"v"] * len(keys)

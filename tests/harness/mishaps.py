@@ -15,6 +15,13 @@ def launch(node, programs=None, server="ringfortd", **variables):
     return process
 
 
+def set_clock(node, ms):
+    """Moves the running node's wall clock `ms` ahead of the machine's."""
+    node.configure({"clock.test_offset": f"{ms}ms"})
+    answer = node.request("POST", "/admin/v1/config/reload")
+    assert answer.status_code == 200, answer.text
+
+
 def readiness(node):
     """"ready", the reason why the node is not, or None when it does not answer."""
     answer = attempt(node.request, "GET", "/health/ready")

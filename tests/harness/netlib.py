@@ -116,8 +116,8 @@ class NamespacedCluster(Cluster):
             "-addext", f"subjectAltName=URI:ringfort://dev/node/{node.name},IP:{host}",
             "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", node.dir / "node.key", "-out", node.dir / "node.crt")
 
-    def start(self, node):
-        """The seeds are nodes that the cluster has now."""
+    def launch(self, node):
+        """Starts a node, and does not wait for it. The seeds are nodes that the cluster has now."""
         config, host = node.dir / "ringfort.yaml", self.host(node.number)
         seeds = ", ".join(f'"{self.host(one.number)}:{one.peer_port}"' for one in self.nodes[:SEEDS_MAX])
         text = re.sub(r"seeds: \[.*\]", f"seeds: [{seeds}]", config.read_text())
@@ -127,6 +127,10 @@ class NamespacedCluster(Cluster):
                                        stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         self.processes.append(process)
         (node.dir / "pid").write_text(f"{process.pid}\n")
+        return process
+
+    def start(self, node):
+        process = self.launch(node)
         until(lambda: process.poll() is not None or ready(node), f"{node.name} is ready", 120)
         assert process.poll() is None, node.log()[-2000:]
 

@@ -48,6 +48,12 @@ class WanCluster(NamespacedCluster):
                      for number, its in enumerate(self.layout) if its == region for way in ("from", "to")]
         run("ip", "-batch", "-", input="".join(f"rule add {rule}\n" for rule in self.cuts))
 
+    def cut_between(self, nodes, others):
+        """Drops the packets between these nodes and those of another region. All other routes stay."""
+        self.cuts = [f"from {self.host(a.number)} to {self.host(b.number)} iif {self.bridge} blackhole priority 10"
+                     for one in nodes for other in others for a, b in ((one, other), (other, one))]
+        run("ip", "-batch", "-", input="".join(f"rule add {rule}\n" for rule in self.cuts))
+
     def heal(self):
         run("ip", "-batch", "-", input="".join(f"rule del {rule}\n" for rule in self.cuts))
 

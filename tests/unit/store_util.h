@@ -202,7 +202,7 @@ static inline void reopen_db(struct store_fixture *fixture)
 
 static inline void set_store_time(struct rf_store *store, uint64_t ms)
 {
-    rf_store_set_time(store, (struct rf_time){.mono_us = ms * 1000, .wall_ms = ms});
+    rf_store_set_time(store, (struct rf_time){.mono_us = ms * 1000, .wall_ms = ms}, ms);
 }
 
 /* Runs jobs until none is due. Returns the number of failed jobs. */

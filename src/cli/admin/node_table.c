@@ -52,11 +52,12 @@ static void fill_row(char cells[COLUMNS][CELL], json_t *node)
 {
     bool        alive = rf_cli_is_true(node, "alive");
     const char *state = rf_cli_text(node, "state");
+    const char *absent = rf_cli_is_true(node, "unreachable") ? "unreachable" : "down";
     char        place[RF_PLACE_SIZE];
     const char *texts[COLUMNS] = {
         [NODE] = rf_cli_text(node, "name"),
         [ALIVE] = alive ? "yes" : "no",
-        [STATE] = !alive && strcmp(state, "normal") == 0 ? "down" : state,
+        [STATE] = !alive && strcmp(state, "normal") == 0 ? absent : state,
         [STORAGE] = alive ? rf_cli_text(node, "storage") : NULL,
         [RACK] = rf_cli_place(node, place),
         [CLIENT] = rf_cli_text(node, "client"),

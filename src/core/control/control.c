@@ -127,39 +127,6 @@ void rf_control_free(struct rf_control *control)
     rf_mem_free(control);
 }
 
-/* ---- This node's clock -------------------------------------------------------------------- */
-
-/* Every message has its sender's physical time. Only members count: others could be invented. */
-static void note_clock(struct rf_control *control, const struct rf_message *message)
-{
-    const struct rf_node_entry *entry = rf_members_by_node(&control->members, message->from);
-    if (entry != NULL && entry->shared->name_hash == message->from_name &&
-        message->wall_ms < rf_hlc_ms(RF_HLC_END) && message->from != control->config.self.node &&
-        rf_entry_member(entry)->state != RF_MEMBER_LEFT) {
-        bool is_far = rf_rack_region_id(rf_entry_member(entry)->rack) !=
-                      rf_rack_region_id(control->config.self.rack);
-        rf_clock_watch_note(&control->clock_watch, message->from, is_far, message->wall_ms,
-                            control->now);
-    }
-}
-
-static void judge_clock(struct rf_control *control)
-{
-    uint32_t n_others = 0;
-    uint32_t n_alive = 0;
-    for (uint32_t i = 0; i < control->members.n && n_alive < 2; i++) {
-        if (i != control->members.self &&
-            rf_entry_member(&control->members.entries[i])->state != RF_MEMBER_LEFT) {
-            n_others++;
-            n_alive += control->members.entries[i].alive;
-        }
-    }
-    if (control->cluster != 0 && control->out->n < control->out->max &&
-        rf_clock_watch_judge(&control->clock_watch, n_others, n_alive, control->now)) {
-        rf_effect_add(control->out, RF_FX_CLOCK)->as.clock = control->clock_watch.verdict;
-    }
-}
-
 /* ---- Events ------------------------------------------------------------------------------- */
 
 /* One certificate counts as one member: the sender's id and the name in its certificate must belong to one entry. A
@@ -217,7 +184,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         rf_calls_note_stranger(control, message);
         return;
     }
-    note_clock(control, message);
+    rf_clock_poll_note(control, message);
     switch (message->kind) {
     case RF_MSG_FORM_ASK:
         rf_forming_ask(control, message);
@@ -232,6 +199,7 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         break;
     case RF_MSG_PROBE:
     case RF_MSG_PROBE_ACK:
+        rf_reach_message(control, message);
         rf_detector_message(control, message);
         break;
     case RF_MSG_WRITE_ACK:
@@ -351,6 +319,10 @@ static void round_if_due(struct rf_control *control)
     rf_witness_round(control, control->rebuild.has_looked && control->rebuild.n_losses == 0);
     rf_gossip_round(control);
     rf_detector_round(control);
+    if (rf_twin_may_serve(control)) { /* before that, the host knows no member's address */
+        rf_clock_poll_round(control);
+        rf_reach_round(control);
+    }
 }
 
 /* What the shards do not know yet goes to them, as far as there is room in the effects. */
@@ -375,11 +347,12 @@ static void send_news(struct rf_control *control)
         if ((news[i] & RF_NEWS_ALIVE) != 0) {
             struct rf_effect *effect = rf_effect_add(control->out, RF_FX_ALIVE);
             effect->node = rf_entry_member(entry)->node;
-            effect->as.up = entry->alive;
-            if (entry->alive) {
+            effect->as.up = rf_entry_is_reachable(entry);
+            effect->as.is_unreachable = entry->is_unreachable;
+            if (effect->as.up) {
                 rf_handoff_alive(control, entry);
             }
-            rf_repair_alive(control, effect->node, entry->alive);
+            rf_repair_alive(control, effect->node, effect->as.up);
         }
         if ((news[i] & RF_NEWS_STORAGE) != 0) {
             struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORAGE);
@@ -426,7 +399,8 @@ static void go_on(struct rf_control *control)
     if (control->twin.ended) {
         return;
     }
-    judge_clock(control); /* before the first view, without which the shards serve nothing */
+    rf_clock_poll_judge(
+        control); /* before the first view, without which the shards serve nothing */
     round_if_due(control);
     if (!rf_twin_may_serve(control) || rf_calls_hold_back(control)) {
         if (!control->twin.silent && control->maps.taken.epoch != 0) {
@@ -483,6 +457,7 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
             on_repair_command(control, &events[i]);
         } else if (events[i].kind == RF_EV_LINK && !events[i].as.peer.up) {
             rf_repair_link_broke(control, events[i].as.peer.node);
+            rf_reach_doubt(control, events[i].as.peer.node);
             rf_calls_link_broke(control, events[i].as.peer.node);
         } else if (events[i].kind == RF_EV_STORAGE) {
             on_storage(control, events[i].as.peer.storage);

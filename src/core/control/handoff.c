@@ -157,7 +157,7 @@ static void take_hint(struct rf_control *control, const struct rf_row *hint)
 static bool can_deliver(struct rf_control *control, uint64_t target)
 {
     const struct rf_node_entry *entry = rf_members_by_node(&control->members, target);
-    return entry != NULL && entry->alive && target != control->config.self.node &&
+    return entry != NULL && rf_entry_is_reachable(entry) && target != control->config.self.node &&
            entry->hint_retry_us <= control->now.mono_us;
 }
 

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "core/control/topology/admission.h"
 #include "core/control/topology/calls.h"
+#include "core/control/gossip/clock_poll.h"
 #include "core/control/gossip/clock_watch.h"
 #include "core/control/topology/confirm.h"
 #include "core/control/control.h"
@@ -20,6 +21,7 @@
 #include "core/control/streaming/move.h"
 #include "core/control/topology/proposals.h"
 #include "core/control/rates.h"
+#include "core/control/gossip/reach.h"
 #include "core/control/streaming/rebuild.h"
 #include "core/control/topology/releases.h"
 #include "core/control/repair/repair.h"
@@ -59,6 +61,7 @@ struct rf_control {
     struct rf_releases       releases;
     struct rf_upkeep         upkeep;
     struct rf_witness        witness;
+    struct rf_reach          reach;
     struct rf_calls          calls;
     struct rf_view
         *view; /* the one that repair and streaming use; one reference, NULL before the first */

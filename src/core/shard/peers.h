@@ -10,8 +10,9 @@ struct rf_slot;
 struct rf_replica;
 
 struct rf_peer {
-    bool              dead;    /* control's verdict */
-    bool              broken;  /* our link to it is down right now */
+    bool              dead;           /* control's verdict */
+    bool              is_unreachable; /* it is `dead` only as seen from this node */
+    bool              broken;         /* our link to it is down right now */
     bool              reached; /* since the last break, the link came up or the peer answered */
     uint8_t           storage; /* enum rf_storage_state, by gossip; of this node, too */
     uint32_t          mean_us; /* of its answers to reads; 0: unknown */

@@ -239,8 +239,8 @@ static bool is_dead_repair(const struct rf_shard *shard, const struct rf_message
 {
     const struct rf_row *row = &message->row;
     bool                 bare = (row->flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) != 0;
-    uint64_t             confirmed_ms = rf_shard_confirmed_time(shard, shard->now).wall_ms;
-    bool                 expired = row->flags == 0 && !rf_row_live(row, confirmed_ms);
+    uint64_t             agreed_ms = rf_shard_agreed_time(shard, shard->now).wall_ms;
+    bool                 expired = row->flags == 0 && !rf_row_live(row, agreed_ms);
     return message->mode == RF_APPLY_REPAIR && (bare || expired);
 }
 

@@ -94,6 +94,11 @@ bool rf_shard_alive(const struct rf_shard *shard, uint16_t member)
     return !shard->peers.list[member].dead;
 }
 
+bool rf_shard_is_unreachable(const struct rf_shard *shard, uint16_t member)
+{
+    return !rf_shard_alive(shard, member) && shard->peers.list[member].is_unreachable;
+}
+
 bool rf_shard_misses_owner(const struct rf_shard *shard)
 {
     const struct rf_view *view = rf_shard_view(shard);
@@ -254,6 +259,7 @@ static bool on_peer(struct rf_shard *shard, const struct rf_event *event)
     }
     if (event->kind == RF_EV_ALIVE) {
         peer->dead = !event->as.peer.up;
+        peer->is_unreachable = event->as.peer.is_unreachable;
         peer->hint_bytes = peer->dead ? peer->hint_bytes : 0;
         peer->circuit = (struct rf_circuit){0}; /* it has come back, or is not asked anyhow */
         return true;

@@ -52,8 +52,12 @@ bool                  rf_shard_alive(const struct rf_shard *shard, uint16_t memb
 bool rf_shard_misses_owner(const struct rf_shard *shard);
 /* Does this shard ask the member nothing for now, because it left most requests unanswered (S155)? */
 bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member);
-/* `now` with the wall time that other members confirm, for rf_store_set_time. @param now this node's clocks */
-struct rf_time rf_shard_confirmed_time(const struct rf_shard *shard, struct rf_time now);
+/* `now` with the wall time of rf_clock_agreed_ms, for rf_store_set_time. @param now this node's clocks */
+struct rf_time rf_shard_agreed_time(const struct rf_shard *shard, struct rf_time now);
+/* rf_clock_confirmed_ms, likewise. */
+uint64_t rf_shard_confirmed_ms(const struct rf_shard *shard, struct rf_time now);
+/* Is the member not alive for this node, although others still hear it? */
+bool rf_shard_is_unreachable(const struct rf_shard *shard, uint16_t member);
 /* The time from which clients may make stamps for the table, in microseconds; 0: they should make none now. */
 uint64_t rf_shard_stamp_time_us(const struct rf_shard *shard, const struct rf_table *table,
                                 uint64_t wall_us);

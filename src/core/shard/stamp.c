@@ -9,10 +9,15 @@ enum rf_clock_state rf_shard_clock(const struct rf_shard *shard)
                                                       : (enum rf_clock_state)verdict->state;
 }
 
-struct rf_time rf_shard_confirmed_time(const struct rf_shard *shard, struct rf_time now)
+struct rf_time rf_shard_agreed_time(const struct rf_shard *shard, struct rf_time now)
 {
     return (struct rf_time){.mono_us = now.mono_us,
-                            .wall_ms = rf_clock_confirmed_ms(&shard->clock_verdict, now)};
+                            .wall_ms = rf_clock_agreed_ms(&shard->clock_verdict, now)};
+}
+
+uint64_t rf_shard_confirmed_ms(const struct rf_shard *shard, struct rf_time now)
+{
+    return rf_clock_confirmed_ms(&shard->clock_verdict, now);
 }
 
 bool rf_shard_is_ahead(const struct rf_shard *shard, uint64_t hlc)

@@ -223,7 +223,9 @@ bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
 
 void rf_background_set_time(struct rf_shard_host *host)
 {
-    rf_store_set_time(host->store, rf_shard_confirmed_time(host->shard, rf_clock_now()));
+    struct rf_time now = rf_clock_now();
+    rf_store_set_time(host->store, rf_shard_agreed_time(host->shard, now),
+                      rf_shard_confirmed_ms(host->shard, now));
 }
 
 static void end_job(struct rf_work_slot *slot)

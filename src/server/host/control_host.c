@@ -251,6 +251,12 @@ static void send_for_others(struct rf_control_host *host, const struct rf_effect
 
 static void log_alive(const struct rf_control_host *host, const struct rf_effect *effect)
 {
+    if (effect->as.is_unreachable) {
+        rf_log(RF_LOG_WARN, "node_unreachable",
+               "peer=%s text=\"it does not answer this node, although others still hear it\"",
+               rf_control_host_name(host, effect->node));
+        return;
+    }
     rf_log(effect->as.up ? RF_LOG_INFO : RF_LOG_WARN, effect->as.up ? "node_alive" : "node_dead",
            "peer=%s", rf_control_host_name(host, effect->node));
 }
@@ -267,6 +273,7 @@ static void note_clock(struct rf_server *server, const struct rf_clock_verdict *
 {
     uint8_t before = atomic_exchange(&server->clock, clock->state);
     atomic_store(&server->clock_ahead_ms, clock->ahead_ms);
+    atomic_store(&server->clock_is_tied, clock->is_tied);
     if (clock->state == RF_CLOCK_OFF && before != RF_CLOCK_OFF) {
         rf_log(
             RF_LOG_ERROR, "clock_offset",

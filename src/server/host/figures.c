@@ -49,6 +49,8 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
     bool stuck = rf_map_is_moving(rf_control_map(host->control)) && rf_topology_is_stuck(host, why);
     return (disk.low && !disk.full ? RF_ALARM_DISK_LOW : 0) |
            (atomic_load(&server->clock) == RF_CLOCK_OFF ? RF_ALARM_CLOCK : 0) |
+           (atomic_load(&server->clock_is_tied) ? RF_ALARM_CLOCK_TIE : 0) |
+           (atomic_load(&server->cut_off) ? RF_ALARM_CUT_OFF : 0) |
            (rf_tls_left_s(server) < RF_TLS_WARN_S ? RF_ALARM_CERTIFICATE : 0) |
            (stats->merges_off != 0 ? RF_ALARM_COMPACTION_OFF : 0) |
            (host->repairs.paused || host->repairs.interval_ms == 0 ? RF_ALARM_REPAIR_OFF : 0) |

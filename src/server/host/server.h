@@ -98,6 +98,7 @@ struct rf_server {
     _Atomic bool     dropped_rows;   /* its stop could not save those of a volatile engine */
     _Atomic bool     refused;        /* the cluster does not admit it; the log has the reason */
     _Atomic uint8_t  clock;          /* enum rf_clock_state: are writes stamped (D7)? */
+    _Atomic bool     clock_is_tied;  /* as in struct rf_clock_verdict */
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
     _Atomic uint32_t n_clients;      /* connections */
     _Atomic uint32_t n_accepted;     /* links of peers so far; the threads take them in turn */

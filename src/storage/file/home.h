@@ -81,10 +81,10 @@ struct rf_home {
 struct rf_place {
     const struct rf_home *home;
     uint32_t              shard;
-    uint64_t mono_ms; /* the monotonic time, from the host: tries and pauses wait by it */
-    uint64_t
-             wall_ms; /* the time that other members confirm (rf_clock_confirmed_ms): rows expire by it. 0: not known */
-    uint64_t outage_hlc; /* an owner was down up to this version; UINT64_MAX: one is */
+    uint64_t mono_ms;      /* the monotonic time, from the host: tries and pauses wait by it */
+    uint64_t wall_ms;      /* rf_clock_agreed_ms; 0: not known */
+    uint64_t confirmed_ms; /* rf_clock_confirmed_ms: rows leave the disk by it. 0: not known */
+    uint64_t outage_hlc;   /* an owner was down up to this version; UINT64_MAX: one is */
 };
 
 /* Partitions are cut by the low bits of the token. */

@@ -19,7 +19,7 @@ bool rf_compaction_filter_init(struct rf_compaction_filter *filter, const struct
     *filter = (struct rf_compaction_filter){
         .policy = part->table->policy,
         .marks = rf_marks_copy(part->marks), /* without memory nothing has settled */
-        .wall_ms = jobs->place->wall_ms,
+        .wall_ms = jobs->place->confirmed_ms,
         .memory_min_hlc = rf_part_memory_min_hlc(part, with_frozen),
         .keeps_all = part->losses.all,
         .files = files,

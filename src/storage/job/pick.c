@@ -103,7 +103,8 @@ static bool pick_dropped(const struct rf_part *part, const struct rf_place *plac
     for (uint32_t i = 0; i < part->n_files && pick->n < RF_FILES_MAX; i++) {
         const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
         if (rf_pick_may_merge(part->files[i], place) &&
-            (rf_former_whole(part, part->files[i]) || is_needless(part, info, place->wall_ms))) {
+            (rf_former_whole(part, part->files[i]) ||
+             is_needless(part, info, place->confirmed_ms))) {
             pick->inputs[pick->n++] = i;
         }
     }
@@ -252,8 +253,8 @@ static struct rf_run run_of(const struct rf_part *part, const struct rf_data_fil
         .max_expiry_ms = rf_purge_immortal_rows(info) != 0 ? UINT64_MAX : info->max_expiry_ms,
         .level = file->level,
         .busy = rf_pick_may_merge(file, place) ? 0 : 1,
-        .expired_rows = rf_purge_expired_rows(info, place->wall_ms),
-        .purgeable_rows = purgeable_rows(part, info, place->wall_ms),
+        .expired_rows = rf_purge_expired_rows(info, place->confirmed_ms),
+        .purgeable_rows = purgeable_rows(part, info, place->confirmed_ms),
     };
 }
 

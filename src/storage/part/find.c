@@ -102,7 +102,7 @@ static bool is_best(struct rf_search *search, const struct rf_row *row)
         return true;
     }
     return ((row->flags | best->flags) & RF_ROW_SET) != 0 ? join_best(search, row)
-                                                          : rf_row_compare(row, best) > 0;
+                                                          : rf_row_replaces(row, best);
 }
 
 /* Are all rows of the memtable too old to matter? That is usual for a write. A trace still shows where the key's row was. */

@@ -530,7 +530,7 @@ static struct rf_result put_over(struct rf_memtable *table, struct cell **place,
     if (if_newer) {
         struct rf_row old;
         row_of(*place, &old);
-        if (rf_row_compare(row, &old) <= 0) {
+        if (!rf_row_replaces(row, &old)) {
             return rf_result(RF_OK);
         }
     }

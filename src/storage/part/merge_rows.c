@@ -183,7 +183,7 @@ static struct rf_result choose_by_key(struct rf_merge_rows *merge)
             flags = 0;
         } else if (order == 0) {
             flags |= source->row->flags | best->row->flags;
-            best = rf_row_compare(source->row, best->row) > 0 ? source : best;
+            best = rf_row_replaces(source->row, best->row) ? source : best;
         }
     }
     merge->end = best == NULL;

@@ -531,7 +531,7 @@ struct rf_result rf_part_scan_begin(struct rf_tables *tables, const struct rf_st
     scan->table = op->table;
     scan->partition = op->partition;
     scan->policy = table->policy;
-    scan->wall_ms = tables->place->wall_ms;
+    scan->wall_ms = tables->place->confirmed_ms;
     scan->losses_over = tables->losses.over;
     /* Until an instance with an unknown bound is open, nobody knows which versions the list of recent ones lacks. */
     bool unsure = part->instance != NULL && part->instance->meta.state.bound == UINT64_MAX;

@@ -374,7 +374,7 @@ static uint64_t expiry_above_a_version(struct rf_store *store, const char *key,
                              .version = {rf_hlc_make(5000000, 0), 0}};
     struct rf_set set;
     assert_int_equal(RF_STORE_STORED, apply_row(store, TEST_TABLE, &present, RF_APPLY_MERGE));
-    rf_store_set_time(store, (struct rf_time){.wall_ms = confirmed_ms});
+    rf_store_set_time(store, (struct rf_time){.wall_ms = confirmed_ms}, confirmed_ms);
     struct rf_store_op op = update_op(key, rf_hlc_make(coordinator_ms, 0), "b", NULL);
     op.as.update.row.expiry_ms = coordinator_ms + 1000;
     struct rf_store_done done = submit_update(store, &op);

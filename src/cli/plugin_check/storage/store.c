@@ -123,7 +123,7 @@ static void start(struct node *node)
     need(node, rf_db_add_table(node->db, &built_in));
     need(node, rf_db_add_table(node->db, &node->policy));
     node->store = rf_db_store(node->db, 0);
-    rf_store_set_time(node->store, (struct rf_time){.mono_us = 1000000000});
+    rf_store_set_time(node->store, (struct rf_time){.mono_us = 1000000000}, 0);
     settle(node);
 }
 

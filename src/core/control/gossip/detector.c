@@ -14,6 +14,29 @@ static bool is_self(const struct rf_control *control, const struct rf_node_entry
     return rf_entry_member(entry)->node == control->config.self.node;
 }
 
+bool rf_detector_has_room(const struct rf_control *control)
+{
+    return control->out->max - control->out->n >= PROBE_EFFECTS + KEPT_EFFECTS;
+}
+
+/* The id holds the time of sending, and comes back in the answer. */
+void rf_detector_probe(struct rf_control *control, uint64_t node)
+{
+    struct rf_message *probe = rf_control_send(control, node, RF_MSG_PROBE, NULL);
+    probe->probed = node;
+    probe->request_id = rf_id_pack((struct rf_id){
+        .machine = RF_CONTROL_SHARD, .generation = (uint32_t)(control->now.mono_us / 1000)});
+}
+
+uint32_t rf_detector_round_trip_ms(const struct rf_control *control,
+                                   const struct rf_message *message)
+{
+    uint32_t sent_ms = rf_id_unpack(message->request_id).generation;
+    return message->kind == RF_MSG_PROBE_ACK && sent_ms != 0
+               ? (uint32_t)(control->now.mono_us / 1000) - sent_ms
+               : RF_NO_ROUND_TRIP;
+}
+
 /* Asks two other nodes what they know of the suspects, in one message each: when a rack fails, every node of a large cluster suspects
  * all of its nodes.
  * @param others ids of the suspects besides the first one; NULL: there is no buffer, and the next round asks about them */
@@ -24,7 +47,7 @@ static void ask_helpers(struct rf_control *control, uint64_t first, const struct
     for (uint32_t i = 0, n = 0; i < 8 && n < RF_PROBE_HELPERS; i++) {
         const struct rf_node_entry *helper =
             &control->members.entries[rf_rng_below(&control->rng, control->members.n)];
-        if (helper != asked && helper->alive && helper->probe == RF_PROBE_NONE &&
+        if (helper != asked && rf_entry_is_reachable(helper) && helper->probe == RF_PROBE_NONE &&
             !is_self(control, helper)) {
             rf_control_send(control, rf_entry_member(helper)->node, RF_MSG_PROBE, others)->probed =
                 first;
@@ -101,8 +124,7 @@ static bool look_at(struct rf_control *control, struct rf_node_entry *entry)
         rf_members_set_alive(&control->members, entry, false);
         return false;
     }
-    uint64_t node = rf_entry_member(entry)->node;
-    rf_control_send(control, node, RF_MSG_PROBE, NULL)->probed = node;
+    rf_detector_probe(control, rf_entry_member(entry)->node);
     return true;
 }
 
@@ -128,7 +150,7 @@ void rf_detector_go_on(struct rf_control *control)
         if (!is_suspect(control, at)) {
             continue;
         }
-        if (control->out->max - control->out->n < PROBE_EFFECTS + KEPT_EFFECTS) {
+        if (!rf_detector_has_room(control)) {
             break;
         }
         if (!look_at(control, entry)) {
@@ -216,7 +238,9 @@ static void on_probe(struct rf_control *control, const struct rf_message *messag
             }
         }
     }
-    rf_control_answer(control, message, RF_MSG_PROBE_ACK, body)->probed = message->probed;
+    struct rf_message *answer = rf_control_answer(control, message, RF_MSG_PROBE_ACK, body);
+    answer->probed = message->probed;
+    answer->request_id = message->request_id;
 }
 
 void rf_detector_message(struct rf_control *control, const struct rf_message *message)

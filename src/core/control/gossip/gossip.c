@@ -250,7 +250,7 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
             &control->members.entries[rf_rng_below(&control->rng, control->members.n)];
         const struct rf_member *member = rf_entry_member(entry);
         bool                    other = member->node != control->config.self.node;
-        if (other && member->state != RF_MEMBER_LEFT && (any || entry->alive)) {
+        if (other && member->state != RF_MEMBER_LEFT && (any || rf_entry_is_reachable(entry))) {
             return entry;
         }
         any = any || attempt == 8;

@@ -238,8 +238,19 @@ void rf_members_set_alive(struct rf_members *members, struct rf_node_entry *entr
     rf_assert(entry >= members->entries);
     rf_assert(entry < members->entries + members->n);
     entry->alive = alive;
+    entry->is_unreachable = alive && entry->is_unreachable;
+    entry->doubted = alive ? entry->doubted : 0;
     rf_members_set_probe(members, entry, RF_PROBE_NONE);
     add_news(members, entry, RF_NEWS_ALIVE);
+}
+
+void rf_members_set_unreachable(struct rf_members *members, struct rf_node_entry *entry,
+                                bool is_unreachable)
+{
+    if (entry->is_unreachable != is_unreachable) {
+        entry->is_unreachable = is_unreachable;
+        add_news(members, entry, RF_NEWS_ALIVE);
+    }
 }
 
 void rf_members_set_storage(struct rf_members *members, struct rf_node_entry *entry,
@@ -361,6 +372,12 @@ bool rf_members_use_map(struct rf_members *members, const struct rf_map *map)
         entry->shared->fits = goes ? 0 : digest;
     }
     return true;
+}
+
+bool rf_members_is_reachable(struct rf_members *members, uint64_t node)
+{
+    const struct rf_node_entry *entry = rf_members_by_node(members, node);
+    return node == 0 || (entry != NULL && rf_entry_is_reachable(entry));
 }
 
 bool rf_members_can_answer(struct rf_members *members, uint64_t node)

@@ -21,7 +21,10 @@ struct rf_node_entry {
     /* What it has said about its release (releases.h), and in which generation; all 0: nothing yet. */
     uint32_t release, features, release_generation;
     uint32_t hint_failures; /* of the delivery of its hints, in a row */
-    uint8_t  probe;         /* enum rf_probe_state */
+    uint32_t doubted; /* since when its link is in doubt (reach.h): rf_pulse_time; 0: it is not */
+    uint8_t  n_unanswered;   /* probes since then */
+    bool     is_unreachable; /* it is alive, and does not answer this node */
+    uint8_t  probe;          /* enum rf_probe_state */
     bool     alive;
     bool     link_broke; /* and no message has come from it since */
 };
@@ -90,6 +93,11 @@ static inline const struct rf_member *rf_entry_member(const struct rf_node_entry
     return &entry->shared->member;
 }
 
+static inline bool rf_entry_is_reachable(const struct rf_node_entry *entry)
+{
+    return entry->alive && !entry->is_unreachable;
+}
+
 /* Heartbeat x 4 and the state of the node's storage at that time: who has the newer heartbeat knows the newer
  * state. */
 static inline uint32_t *rf_members_pulse(const struct rf_members    *members,
@@ -130,9 +138,14 @@ void rf_members_set_probe(struct rf_members *members, struct rf_node_entry *entr
 /* The verdict on a member. The shards get it at the end of the step, or of a later one when the effects are full:
  * one message can bring back all members at once. */
 void rf_members_set_alive(struct rf_members *members, struct rf_node_entry *entry, bool alive);
+/* The same for a member that is alive. */
+void rf_members_set_unreachable(struct rf_members *members, struct rf_node_entry *entry,
+                                bool is_unreachable);
 
 /* Is the member alive? Node 0 stands for the missing peer of a range with one replica, and always is. */
 bool rf_members_can_answer(struct rf_members *members, uint64_t node);
+/* … and does it answer this node? */
+bool rf_members_is_reachable(struct rf_members *members, uint64_t node);
 /* Advances this node's heartbeat. */
 void rf_members_beat_self(struct rf_members *members);
 

@@ -165,7 +165,11 @@ static void compare_ranges(struct rf_control *control, struct rf_compare *compar
         refuse(control, compare, RF_COMPARE_OTHER);
         return;
     }
-    if (body->window.to > rf_hlc_make(control->now.wall_ms, 0)) { /* A3 */
+    /* Both sides may have the same error, which the other members have measured. */
+    int64_t  error_ms = control->clock_watch.verdict.ahead_ms;
+    uint64_t now_ms = rf_clock_at_base_ms(
+        rf_clock_base_ms(control->now) - (error_ms > 0 ? error_ms : 0), control->now);
+    if (body->window.to > rf_hlc_make(now_ms, 0)) { /* A3 */
         refuse(control, compare, RF_COMPARE_AHEAD);
         return;
     }

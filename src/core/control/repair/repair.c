@@ -62,7 +62,7 @@ static void update_absent(struct rf_control *control)
     control->repair.absent_noted = true;
     for (uint32_t p = 0; p < control->repair.n_pairs; p++) {
         struct rf_repair_status *status = &control->repair.pairs[p].status;
-        if (!rf_members_can_answer(&control->members, status->partner)) {
+        if (!rf_members_is_reachable(&control->members, status->partner)) {
             status->error = no_answer;
         } else if (status->error == no_answer) {
             status->error = NULL;
@@ -392,7 +392,7 @@ static bool can_ask(struct rf_control *control, const struct rf_repair_pair *pai
 {
     uint64_t partner = pair->status.partner;
     bool     asks = partner == 0 || control->config.self.node < partner || pair->wanted;
-    return ((asks && rf_members_can_answer(&control->members, partner)) ||
+    return ((asks && rf_members_is_reachable(&control->members, partner)) ||
             wants_marks(control, pair)) &&
            !is_restoring(control, pair->status.table);
 }
@@ -461,7 +461,7 @@ void rf_repair_run(struct rf_control *control)
         update_absent(control);
         update_behind(control);
     }
-    if (repair->own.used && !rf_members_can_answer(&control->members, repair->own.partner) &&
+    if (repair->own.used && !rf_members_is_reachable(&control->members, repair->own.partner) &&
         !wants_marks(control, rf_repair_pair(repair, repair->own.table, repair->own.partner))) {
         rf_compare_stop(control, &repair->own, no_answer);
         repair->absent_noted = false;

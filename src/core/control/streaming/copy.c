@@ -65,7 +65,7 @@ static uint64_t forgotten_up_to(const struct rf_control *control, const struct r
 {
     const struct rf_table *table = rf_view_table_by_id(control->view, copy->work.table);
     uint64_t               grace_ms = table->restoring ? 0 : table->tombstone_grace_ms;
-    uint64_t               now_ms = rf_control_confirmed_ms(control);
+    uint64_t               now_ms = rf_clock_agreed_ms(&control->clock_watch.verdict, control->now);
     uint64_t               floor =
         grace_ms == 0 || now_ms <= grace_ms ? 0 : rf_hlc_make(now_ms - grace_ms, 0) - 1;
     uint64_t lost_ms = (control->now.mono_us - copy->work.outdated_us) / 1000;

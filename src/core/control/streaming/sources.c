@@ -57,7 +57,7 @@ void rf_sources_begin(struct rf_sources *sources, struct rf_members *members, ui
     uint8_t  live[RF_REPLICAS_MAX];
     uint32_t n_live = 0;
     for (uint8_t i = 0; i < sources->n_near; i++) {
-        if (rf_members_can_answer(members, sources->nodes[i])) {
+        if (rf_members_is_reachable(members, sources->nodes[i])) {
             live[n_live++] = i;
         }
     }

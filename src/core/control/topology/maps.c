@@ -149,6 +149,7 @@ void rf_maps_derive(struct rf_control *control)
     struct rf_maps *maps = &control->maps;
     maps->digest = rf_map_digest(&maps->map);
     maps->n_voters = rf_map_voters(&maps->map, maps->voters);
+    rf_clock_poll_set_voters(control, &maps->map, maps->voters, maps->n_voters);
 }
 
 /* From now on the new map is in use. */

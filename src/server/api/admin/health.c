@@ -51,7 +51,7 @@ static bool is_cut_off_by_names(struct rf_shard_host *host, const struct rf_ring
             continue;
         }
         rf_resolver_peek(member->peer_addr, &name);
-        bool is_alive = rf_shard_alive(host->shard, m);
+        bool is_alive = rf_shard_alive(host->shard, m) || rf_shard_is_unreachable(host->shard, m);
         if (name.n != 0 && is_alive) {
             return false;
         }
@@ -176,6 +176,9 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
 {
     const struct rf_view *view = rf_shard_view(host->shard);
     bool                  write = rf_slice_is(what, "write");
+    if (atomic_load(&host->base.server->left)) {
+        return "left";
+    }
     if (view == NULL || view->ring->n_owners == 0) {
         return "starting";
     }

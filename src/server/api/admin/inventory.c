@@ -49,7 +49,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     struct rf_shard_host *host = exchange->host;
     struct rf_server     *server = host->base.server;
     struct rf_buf         body = {0};
-    uint64_t time_ms = rf_shard_confirmed_time(host->shard, rf_loop_now(&host->base.loop)).wall_ms;
+    uint64_t   time_ms = rf_shard_agreed_time(host->shard, rf_loop_now(&host->base.loop)).wall_ms;
     enum rf_rc rc = atomic_load(&server->left) || atomic_load(&server->second_cluster)
                         ? RF_NODE_LEFT
                     : rf_shard_view(host->shard) == NULL ? RF_STARTING

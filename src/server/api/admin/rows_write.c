@@ -113,8 +113,8 @@ void rf_api_rows_write(struct rf_exchange *exchange)
     }
     struct rf_shard_host *host = exchange->host;
     /* Not the node's own clock: if that were ahead, items would be left out as expired. */
-    uint64_t wall_ms = rf_shard_confirmed_time(host->shard, rf_loop_now(&host->base.loop)).wall_ms;
-    uint32_t n_live = 0;
+    uint64_t    wall_ms = rf_shard_confirmed_ms(host->shard, rf_loop_now(&host->base.loop));
+    uint32_t    n_live = 0;
     const char *why = check_rows(table, exchange->body, wall_ms, &n_live);
     if (why != NULL) {
         rf_exchange_problem(exchange, RF_INVALID_VALUE, why, NULL);

@@ -18,21 +18,31 @@
 #define BEHIND (UINT64_C(1) << 36)
 #define AWAY                                                                                       \
     (UINT64_C(1) << 37) /* it is down with its whole region, which is one problem for all of them */
+#define UNREACHABLE (UINT64_C(1) << 38) /* from this node; others still hear it */
+#define MISSING (DOWN | AWAY | UNREACHABLE)
 
 /* The worst first. In `advice`, commands stand between backticks, and @ stands for the first of the nodes. */
 static const struct trouble {
     uint64_t    bit;
     const char *code, *of_one, *of_many, *advice;
 } troubles[] = {
+    {RF_ALARM_CUT_OFF, "test_cut_off", "is cut off from other regions for a drill",
+     "are cut off from other regions for a drill",
+     "To end the drill, remove `cluster.test_cut_off` from the settings of @, and run `ringfort config reload` there."},
     {DOWN, "node_down", "is down", "are down",
      "Start @ again. If its disk is lost, start it with an empty data directory. If the machine is "
      "lost, run `ringfort cluster replace @ --with NODE` and `ringfort cluster commit`."},
+    {UNREACHABLE, "node_unreachable", "is unreachable from here", "are unreachable from here",
+     "Other nodes still hear @. Check the routes, firewalls and DNS between this node and its peer address."},
     {SILENT, "node_silent", "leaves requests unanswered", "leave requests unanswered",
      "Restart @, or see why its disk hangs."},
     {READ_ONLY, "disk_failed", "cannot write to its disk", "cannot write to their disks",
      "Check the disk, then restart @."},
     {FULL, "disk_full", "has a full disk", "have full disks",
      "Add space, or delete items and run `ringfort compaction start` on @."},
+    {RF_ALARM_CLOCK_TIE, "clocks_tied", "sees a tie between two groups of clocks",
+     "see a tie between two groups of clocks",
+     "No majority says which time is right, and a lock may have two holders. Check NTP on @."},
     {RF_ALARM_CLOCK, "clock_off", "has a wrong clock", "have wrong clocks",
      "@ refuses writes until its clock agrees with those of the others."},
     {RF_ALARM_DAMAGED, "data_damaged", "has lost data", "have lost data",
@@ -91,6 +101,7 @@ struct member_alarm {
 };
 
 struct verdict {
+    const struct rf_shard  *shard;
     const struct rf_view   *view; /* NULL: the node has none yet */
     uint32_t                n_members, n_tables;
     uint64_t               *troubles;          /* by member */
@@ -113,7 +124,7 @@ static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *hos
     enum rf_storage_state storage = rf_shard_storage(host->shard, m);
     struct rf_figures     figures = {0};
     if (!rf_shard_alive(host->shard, m)) {
-        return DOWN;
+        return rf_shard_is_unreachable(host->shard, m) ? UNREACHABLE : DOWN;
     }
     (void)rf_reports_find(&host->base.server->control->reports, member, &figures);
     for (uint32_t t = 0; t < figures.n_tables; t++) {
@@ -144,7 +155,7 @@ static bool is_away(const struct verdict *verdict, uint64_t region)
     bool                  has_owner = false;
     for (uint32_t m = 0; m < verdict->n_members; m++) {
         if (ring->regions[m] == region && ring->members[m].state != RF_MEMBER_LEFT) {
-            if ((verdict->troubles[m] & (DOWN | AWAY)) == 0) {
+            if ((verdict->troubles[m] & MISSING) == 0) {
                 return false;
             }
             has_owner = has_owner || rf_member_has_tokens(&ring->members[m]);
@@ -156,12 +167,12 @@ static bool is_away(const struct verdict *verdict, uint64_t region)
 static void judge_regions(struct verdict *verdict)
 {
     const struct rf_ring *ring = verdict->view->ring;
-    verdict->any &= ~DOWN;
+    verdict->any &= ~MISSING;
     for (uint32_t m = 0; m < verdict->n_members; m++) {
-        if (verdict->troubles[m] == DOWN && is_away(verdict, ring->regions[m])) {
+        if ((verdict->troubles[m] & MISSING) != 0 && is_away(verdict, ring->regions[m])) {
             verdict->troubles[m] = AWAY;
         }
-        verdict->any |= verdict->troubles[m] & (DOWN | AWAY);
+        verdict->any |= verdict->troubles[m] & MISSING;
     }
 }
 
@@ -174,8 +185,8 @@ static void judge_members(struct verdict *verdict, struct rf_shard_host *host, u
         }
         uint64_t found = verdict->troubles[m] = find_troubles(verdict, host, member, (uint16_t)m);
         verdict->n_nodes++;
-        verdict->n_up += (found & DOWN) == 0;
-        abilities[m] = (found & (DOWN | SILENT)) != 0      ? 0
+        verdict->n_up += (found & MISSING) == 0;
+        abilities[m] = (found & (MISSING | SILENT)) != 0   ? 0
                        : (found & (FULL | READ_ONLY)) != 0 ? RF_ANSWERS_READS
                                                            : RF_ANSWERS_READS | RF_TAKES_WRITES;
         for (size_t t = 0; t < N_TROUBLES; t++) { /* not those of later releases */
@@ -233,7 +244,8 @@ static void fini_verdict(struct verdict *verdict)
 static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
 {
     const struct rf_view *view = rf_shard_view(host->shard);
-    *verdict = (struct verdict){.view = view,
+    *verdict = (struct verdict){.shard = host->shard,
+                                .view = view,
                                 .n_members = view == NULL ? 0 : view->ring->n_members,
                                 .n_tables = view == NULL ? 0 : view->n_tables,
                                 .cut_off = find_cut_off(host)};
@@ -403,6 +415,23 @@ static void put_alarmed_tables(struct problem *problem, const struct verdict *ve
     }
 }
 
+/* Names the region if all nodes with the trouble are in one: they probably share its cause. */
+static void put_common_region(struct problem *problem, const struct verdict *verdict, uint64_t bit)
+{
+    const struct rf_ring *ring = verdict->view->ring;
+    struct rf_slice       name = rf_slice(NULL, 0);
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if ((verdict->troubles[m] & bit) == 0) {
+            continue;
+        }
+        if (name.size != 0 && !rf_slice_eq(name, rf_rack_region(ring->members[m].rack))) {
+            return;
+        }
+        name = rf_rack_region(ring->members[m].rack);
+    }
+    rf_buf_printf(&problem->text, " in the region %.*s", (int)name.size, (const char *)name.data);
+}
+
 static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
                         const struct trouble *trouble)
 {
@@ -413,6 +442,9 @@ static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
         }
     }
     put_names(&problem.text, &problem.nodes);
+    if (problem.nodes.n > 1 && verdict->view->ring->has_regions) {
+        put_common_region(&problem, verdict, trouble->bit);
+    }
     rf_buf_append_str(&problem.text, " ");
     rf_buf_append_str(&problem.text, problem.nodes.n == 1 ? trouble->of_one : trouble->of_many);
     put_alarmed_tables(&problem, verdict, trouble->bit);
@@ -434,12 +466,14 @@ static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_
     uint64_t              region = ring->regions[member];
     struct rf_slice       name = rf_rack_region(ring->members[member].rack);
     struct problem        problem = {.code = "region_unreachable"};
+    bool                  is_heard = false;
     for (uint32_t m = 0; m < verdict->n_members; m++) {
         if (verdict->troubles[m] == AWAY && ring->regions[m] == region) {
             if (m < member) {
                 return;
             }
             add_name(&problem.nodes, ring->members[m].name);
+            is_heard = is_heard || rf_shard_is_unreachable(verdict->shard, (uint16_t)m);
         }
     }
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
@@ -450,8 +484,8 @@ static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_
             add_name(&problem.tables, table->name);
         }
     }
-    rf_buf_printf(&problem.text, "The region %.*s is unreachable", (int)name.size,
-                  (const char *)name.data);
+    rf_buf_printf(&problem.text, "The region %.*s is unreachable%s", (int)name.size,
+                  (const char *)name.data, is_heard ? " from here" : "");
     if (problem.tables.n != 0) {
         rf_buf_append_str(&problem.advice, "These wait for it in ");
         put_names(&problem.advice, &problem.tables);
@@ -460,10 +494,20 @@ static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_
             ": writes that only it has, the removal of deleted items from disk, and, unless the "
             "table is global, changes of owners and the rebuilding of lost disks. ");
     }
-    rf_buf_printf(&problem.advice,
-                  "If the region is lost for ever, switch it off and run `ringfort cluster remove "
-                  "--region %.*s`.",
-                  (int)name.size, (const char *)name.data);
+    if ((verdict->any & RF_ALARM_CUT_OFF) != 0) {
+        rf_buf_append_str(&problem.advice, "End the drill: `cluster.test_cut_off` is set.");
+    } else if (is_heard) {
+        rf_buf_append_str(
+            &problem.advice,
+            "Other nodes still hear the region, so it is running. Mend the link to it.");
+    } else {
+        rf_buf_printf(
+            &problem.advice,
+            "Check the link, and whether a drill has set `cluster.test_cut_off` there. "
+            "If the region is lost for ever, switch it off and run `ringfort cluster remove "
+            "--region %.*s`.",
+            (int)name.size, (const char *)name.data);
+    }
     put_problem(body, &problem);
 }
 
@@ -612,7 +656,7 @@ void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
         const struct rf_member *member = &verdict.view->ring->members[m];
         if (member->state != RF_MEMBER_LEFT) {
             rf_buf_printf(body, "ringfort_member_up{member=\"%s\"} %d\n", member->name,
-                          (verdict.troubles[m] & (DOWN | AWAY)) == 0);
+                          (verdict.troubles[m] & MISSING) == 0);
         }
     }
     rf_api_metric_family(body, "ringfort_table_unavailable_ratio",

@@ -179,7 +179,7 @@ static bool is_due(const struct rf_jobs *jobs, struct rf_part *part)
         return false;
     }
     part->engine.sweep_at_ms = now_ms + RF_ENGINE_RETRY_MS; /* the estimate passes all ranges */
-    return is_worth_it(part, wall_ms);
+    return is_worth_it(part, jobs->place->confirmed_ms);
 }
 
 /* ---- Begin and end ------------------------------------------------------------------------ */

@@ -19,6 +19,31 @@ static struct bench begin(void)
 
 #define FAR 1000u /* nodes from this one on are in another region */
 
+#define SITE (2 * FAR)
+#define RACK 200u /* nodes */
+#define SELF 99u
+
+static struct rf_clock_place place_of(uint64_t node)
+{
+    return (struct rf_clock_place){.node = node, .rack = node / RACK, .region = node / FAR};
+}
+
+/* This node and the first n of the others are the voters. */
+static struct bench begin_among(const uint64_t *others, uint32_t n)
+{
+    struct bench          bench = begin();
+    struct rf_clock_place voters[RF_VOTERS_MAX] = {place_of(SELF)};
+    for (uint32_t i = 0; i < n; i++) {
+        voters[i + 1] = place_of(others[i]);
+    }
+    rf_clock_watch_set_voters(&bench.watch, voters[0], voters, n + 1);
+    return bench;
+}
+
+/* Two neighbours, three nodes of another domain, and one of a third. */
+static const uint64_t regions[] = {1, 2, FAR, FAR + 1, FAR + 2, SITE};
+static const uint64_t racks[] = {1, 2, RACK, RACK + 1, RACK + 2, 2 * RACK};
+
 static struct rf_time at(const struct bench *bench, uint64_t ms)
 {
     return (struct rf_time){.mono_us = (1000 + ms) * 1000,
@@ -29,9 +54,9 @@ static struct rf_time at(const struct bench *bench, uint64_t ms)
 static void receive(struct bench *bench, uint64_t node, int64_t error_ms, uint64_t delay_ms,
                     uint64_t now_ms)
 {
-    rf_clock_watch_note(&bench->watch, node, node >= FAR,
+    rf_clock_watch_note(&bench->watch, place_of(node),
                         (uint64_t)(EPOCH_MS + (int64_t)(now_ms - delay_ms) + error_ms),
-                        at(bench, now_ms));
+                        RF_NO_ROUND_TRIP, at(bench, now_ms));
 }
 
 static enum rf_clock_state judge(struct bench *bench, uint32_t n_others, uint32_t n_alive,
@@ -77,6 +102,9 @@ static void many_members(void **state)
     }
     assert_clock(RF_CLOCK_RIGHT, &bench, 10);
     receive(&bench, 4, 60000, 0, 20);
+    assert_clock(RF_CLOCK_RIGHT, &bench, 20); /* four against four, and this side is behind */
+    assert_true(bench.watch.verdict.is_tied);
+    receive(&bench, 5, 60000, 0, 20);
     assert_clock(RF_CLOCK_OFF, &bench, 20);
     for (uint64_t node = 100; node < 200; node++) {
         receive(&bench, node, 0, 0, node); /* more members than the watch keeps */
@@ -208,12 +236,12 @@ static void slow_drift(void **state)
     }
 }
 
-/* What expires is deleted by the time that another member has confirmed (D17, S50): a jump does not change it, and
+/* What expires is deleted by the time that a majority has confirmed (D17, S50): a jump does not change it, and
  * nothing is deleted before the first comparison. A single node has only its own clock. */
 static void confirmed_time(void **state)
 {
     (void)state;
-    struct bench bench = begin();
+    struct bench bench = begin_among(regions, 2);
     assert_int_equal(RF_CLOCK_RIGHT, judge(&bench, 2, 0, 0)); /* both others are dead */
     assert_int_equal(0, rf_clock_confirmed_ms(&bench.watch.verdict, at(&bench, 0)));
     receive(&bench, 1, 0, 0, 0);
@@ -243,6 +271,94 @@ static void slow_line(void **state)
     }
 }
 
+/* The answers of n nodes to probes. Each way has taken delay_ms. */
+static void answer(struct bench *bench, const uint64_t *nodes, uint32_t n, int64_t error_ms,
+                   uint32_t delay_ms, uint64_t now_ms)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        rf_clock_watch_note(&bench->watch, place_of(nodes[i]),
+                            (uint64_t)(EPOCH_MS + (int64_t)now_ms - delay_ms + error_ms),
+                            2 * delay_ms, at(bench, now_ms));
+    }
+}
+
+#define confirmed_ms(bench, ms) rf_clock_confirmed_ms(&(bench)->watch.verdict, at(bench, ms))
+#define agreed_ms(bench, ms) rf_clock_agreed_ms(&(bench)->watch.verdict, at(bench, ms))
+
+/* A region or rack starts two hours ahead while it is cut off. It serves, but removes nothing. Once it is outvoted, a new cut does not
+ * make it right. */
+static void neighbours_confirm_nothing(void **state)
+{
+    (void)state;
+    for (const uint64_t *others = regions; others != NULL;
+         others = others == regions ? racks : NULL) {
+        struct bench bench = begin_among(others, 6);
+        bench.own_ms = 7200000;
+        answer(&bench, others, 2, bench.own_ms, 0, 0);
+        assert_clock(RF_CLOCK_UNKNOWN, &bench, 0);
+        assert_true(rf_clock_watch_wants(&bench.watch, others[5], at(&bench, 0)));
+        assert_clock(RF_CLOCK_RIGHT, &bench, 4000);
+        assert_int_equal(at(&bench, 4000).wall_ms, agreed_ms(&bench, 4000));
+        assert_int_equal(0, confirmed_ms(&bench, 4000));
+        answer(&bench, others + 2, 4, 0, 40, 5000);
+        assert_clock(RF_CLOCK_OFF, &bench, 5000);
+        assert_int_equal(0, agreed_ms(&bench, 5000));
+        answer(&bench, others, 2, bench.own_ms, 0, 60000);
+        assert_clock(RF_CLOCK_OFF, &bench, 60000);
+        bench.own_ms = 0;
+        answer(&bench, others, 6, 0, 40, 61000);
+        assert_clock(RF_CLOCK_RIGHT, &bench, 61000);
+        assert_int_equal(EPOCH_MS + 61000, confirmed_ms(&bench, 61000));
+        assert_false(rf_clock_watch_wants(&bench.watch, others[5], at(&bench, 90000)));
+        /* The confirmed time goes on in a cut, whatever the neighbours' clocks do. */
+        bench.own_ms = 7200000;
+        answer(&bench, others, 2, bench.own_ms, 0, 100000);
+        assert_clock(RF_CLOCK_UNKNOWN, &bench, 100000);
+        assert_clock(RF_CLOCK_RIGHT, &bench, 104000);
+        assert_int_equal(EPOCH_MS + 104000, confirmed_ms(&bench, 104000));
+    }
+}
+
+/* With a neighbour down, three wrong nodes face three right ones, and are one domain of three. Without the third domain it is a tie, in
+ * which the side refuses that has started ahead, or was set. */
+static void domains_vote(void **state)
+{
+    (void)state;
+    for (uint32_t has_site = 0; has_site < 2; has_site++) {
+        struct bench right = begin_among(regions, 5 + has_site), started = right;
+        answer(&right, regions, 5 + has_site, 0, 40, 0);
+        assert_clock(RF_CLOCK_RIGHT, &right, 0);
+        struct bench set = right;
+        answer(&right, regions + 1, 4 + has_site, 0, 40, 60000);
+        answer(&right, regions + 2, 3, 2000, 40, 60000);
+        assert_clock(RF_CLOCK_RIGHT, &right, 60000);
+        assert_int_equal(!has_site, right.watch.verdict.is_tied);
+        started.own_ms = 2000;
+        set.own_ms = -2000;
+        for (struct bench *wrong = &started; wrong != NULL; wrong = wrong == &set ? NULL : &set) {
+            answer(wrong, regions, 2, wrong->own_ms, 0, 60000);
+            answer(wrong, regions + 3, 2 + has_site, 0, 40, 60000);
+            assert_int_not_equal(RF_CLOCK_RIGHT, judge(wrong, 6, 2, 60000));
+            assert_clock(RF_CLOCK_OFF, wrong, 66000);
+            assert_int_equal(!has_site, wrong->watch.verdict.is_tied);
+        }
+    }
+}
+
+/* Far clocks seem eight seconds behind. Only the round trip tells whether they are. */
+static void delay_is_no_skew(void **state)
+{
+    (void)state;
+    struct bench slow = begin_among(regions, 6);
+    answer(&slow, regions, 2, 0, 0, 20000);
+    (void)judge(&slow, 6, 2, 20000);
+    struct bench ahead = slow;
+    answer(&slow, regions + 2, 4, 0, 8000, 30000);
+    assert_clock(RF_CLOCK_RIGHT, &slow, 30000);
+    answer(&ahead, regions + 2, 4, -7960, 40, 30000);
+    assert_clock(RF_CLOCK_OFF, &ahead, 30000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +373,9 @@ int main(void)
         cmocka_unit_test(slow_line),
         cmocka_unit_test(slow_drift),
         cmocka_unit_test(confirmed_time),
+        cmocka_unit_test(neighbours_confirm_nothing),
+        cmocka_unit_test(domains_vote),
+        cmocka_unit_test(delay_is_no_skew),
     };
     return cmocka_run_group_tests_name("clock_watch", tests, NULL, NULL);
 }

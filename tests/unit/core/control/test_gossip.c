@@ -582,6 +582,10 @@ static void hear_all_but(struct cluster *cluster, uint32_t silent)
             control->members.pulses.changed[i] = rf_pulse_time(cluster->now.mono_us);
         }
     }
+    /* No link or clock is in doubt, so all probes are the failure detector's. */
+    cluster->controls[0]->reach.turn = cluster->controls[0]->members.self;
+    cluster->controls[0]->clock_watch.n = 0;
+    rf_clock_watch_accept(&cluster->controls[0]->clock_watch, cluster->now);
 }
 
 /* Each interval has one exchange with a random neighbour, and all neighbours are equally likely, whatever the

@@ -1,0 +1,67 @@
+#include "core/control/machine.h"
+
+/* With more members, a link's turn would come too seldom to be of use. There the host's report of a broken link is the only sign. */
+#define TURNS_MEMBERS_MAX 64u
+#define PROBES_MIN                                                                                 \
+    3u /* without an answer; time alone may have passed while this node stood still */
+#define ROUND_PROBES_MAX 32u
+
+void rf_reach_doubt(struct rf_control *control, uint64_t node)
+{
+    struct rf_node_entry *entry = rf_members_by_node(&control->members, node);
+    if (entry != NULL && entry->alive && entry->doubted == 0 && node != control->config.self.node) {
+        entry->doubted = rf_pulse_time(control->now.mono_us);
+        entry->n_unanswered = 0;
+        control->reach.has_doubts = true;
+    }
+}
+
+void rf_reach_message(struct rf_control *control, const struct rf_message *message)
+{
+    struct rf_node_entry *entry = rf_members_by_node(&control->members, message->from);
+    if (entry != NULL && message->kind == RF_MSG_PROBE_ACK) {
+        entry->doubted = 0;
+        rf_members_set_unreachable(&control->members, entry, false);
+    }
+}
+
+/* Returns whether a probe was sent. */
+static bool test_link(struct rf_control *control, struct rf_node_entry *entry)
+{
+    if (entry->probe != RF_PROBE_NONE) { /* the failure detector is asking already */
+        entry->n_unanswered = 0;
+        return false;
+    }
+    if (entry->n_unanswered < PROBES_MIN) {
+        entry->n_unanswered++;
+    } else if (rf_pulse_time(control->now.mono_us) - entry->doubted >=
+               rf_pulse_time(control->config.dead_after_us)) {
+        rf_members_set_unreachable(&control->members, entry, true);
+    }
+    rf_detector_probe(control, entry->node);
+    return true;
+}
+
+void rf_reach_round(struct rf_control *control)
+{
+    struct rf_reach   *self = &control->reach;
+    struct rf_members *members = &control->members;
+    if (members->n != 0 && members->n <= TURNS_MEMBERS_MAX) {
+        rf_reach_doubt(control, members->entries[self->turn++ % members->n].node);
+    }
+    if (!self->has_doubts) {
+        return;
+    }
+    self->has_doubts = false;
+    for (uint32_t i = 0, n_sent = 0; i < members->n; i++, self->next++) {
+        struct rf_node_entry *entry = &members->entries[self->next % members->n];
+        if (entry->doubted == 0) {
+            continue;
+        }
+        self->has_doubts = true;
+        if (n_sent == ROUND_PROBES_MAX || !rf_detector_has_room(control)) {
+            return;
+        }
+        n_sent += test_link(control, entry);
+    }
+}
