@@ -342,6 +342,8 @@ static struct rf_clock_verdict judge(const struct rf_clock_watch *watch, const s
         if (is_confirmed(watch, vote)) {
             verdict.is_confirmed = true;
             verdict.confirmed_base_ms = verdict.base_ms;
+        } else if (verdict.confirmed_base_ms > verdict.base_ms + (int64_t)watch->max_ahead_ms) {
+            verdict.is_confirmed = false; /* by that time, new items would seem expired */
         }
     }
     return verdict;

@@ -316,6 +316,11 @@ static void neighbours_confirm_nothing(void **state)
         assert_clock(RF_CLOCK_UNKNOWN, &bench, 100000);
         assert_clock(RF_CLOCK_RIGHT, &bench, 104000);
         assert_int_equal(EPOCH_MS + 104000, confirmed_ms(&bench, 104000));
+        bench.own_ms = -7200000; /* unless they go back, and new items would seem expired */
+        answer(&bench, others, 2, bench.own_ms, 0, 110000);
+        assert_clock(RF_CLOCK_UNKNOWN, &bench, 110000);
+        assert_clock(RF_CLOCK_RIGHT, &bench, 114000);
+        assert_int_equal(0, confirmed_ms(&bench, 114000));
     }
 }
 
