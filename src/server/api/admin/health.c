@@ -55,9 +55,9 @@ static bool is_cut_off_by_names(struct rf_shard_host *host, const struct rf_ring
         if (name.n != 0 && is_alive) {
             return false;
         }
-        lacks_address = lacks_address ||
-                        (name.n == 0 && (name.failure == EAI_AGAIN ||
-                                         (is_alive && (name.failure != 0 || name.is_pending))));
+        bool is_unanswered = name.failure == EAI_AGAIN || (name.is_pending && name.n_lookups == 0);
+        lacks_address =
+            lacks_address || (name.n == 0 && (is_unanswered || (is_alive && name.failure != 0)));
     }
     return lacks_address;
 }
