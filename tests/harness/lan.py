@@ -10,6 +10,7 @@ import struct
 import subprocess
 import threading
 
+import pytest
 import yaml
 from harness.cluster import BIN, each, until
 from harness.folders import Folder
@@ -139,6 +140,8 @@ class Lan(contextlib.ExitStack):
 
     def __init__(self, size, families=(4, 6), patience=1):
         need_namespaces()
+        if run("unshare", "--mount", "true", check=False).returncode != 0:
+            pytest.skip("mount namespaces need root, outside a chroot")
         super().__init__()
         self.families, self.folder = families, Folder()
         self.dir = self.folder.path / "cluster"
