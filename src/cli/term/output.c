@@ -28,7 +28,7 @@ static struct stream output = {.fd = STDOUT_FILENO};
 static struct stream errors = {.fd = STDERR_FILENO};
 static struct rf_buf secrets;       /* each with a 0 at its end */
 static char          message[4096]; /* standard error from its last "ringfort: " on */
-static bool          has_status;    /* the terminal shows a status line */
+static _Atomic bool  has_status;    /* the terminal shows a status line; both streams erase it */
 
 static bool write_all(int fd, const uint8_t *bytes, size_t size)
 {
