@@ -25,6 +25,14 @@ void rf_reach_message(struct rf_control *control, const struct rf_message *messa
     }
 }
 
+/* A member that has died looks the same at first, but its last heartbeats are soon delivered. */
+static bool is_still_heard(const struct rf_control *control, const struct rf_node_entry *entry)
+{
+    uint32_t changed = control->members.pulses.changed[entry - control->members.entries];
+    return rf_pulse_time(control->now.mono_us) - changed <
+           rf_pulse_time(control->config.dead_after_us / 2);
+}
+
 /* Returns whether a probe was sent. */
 static bool test_link(struct rf_control *control, struct rf_node_entry *entry)
 {
@@ -35,7 +43,8 @@ static bool test_link(struct rf_control *control, struct rf_node_entry *entry)
     if (entry->n_unanswered < PROBES_MIN) {
         entry->n_unanswered++;
     } else if (rf_pulse_time(control->now.mono_us) - entry->doubted >=
-               rf_pulse_time(control->config.dead_after_us)) {
+                   rf_pulse_time(control->config.dead_after_us) &&
+               is_still_heard(control, entry)) {
         rf_members_set_unreachable(&control->members, entry, true);
     }
     rf_detector_probe(control, entry->node);
