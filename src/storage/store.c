@@ -175,6 +175,8 @@ static struct rf_result finish_read(struct rf_store *store, struct rf_store_tabl
     if (found != RF_FIND_FOUND) {
         store->cannot_say += found == RF_FIND_CANNOT_SAY;
         done->status = found == RF_FIND_ABSENT ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY;
+        done->is_refilling = found == RF_FIND_CANNOT_SAY &&
+                             rf_part_is_refilling(rf_table_part(&store->tables, table, op->token));
         if (op->as.read.trace != RF_TRACE_OFF) {
             rf_trace_attach(done, op, rf_table_part(&store->tables, table, op->token), search);
         }

@@ -497,6 +497,8 @@ struct rf_store_done {
     enum rf_store_kind   kind;
     enum rf_store_status status;
     uint64_t             tag;
+    /* CANNOT_SAY to a READ or SCAN: the rows come back without help, after a restore or the crash of a volatile engine. */
+    bool is_refilling;
     union {
         struct rf_prepare_done     prepare;
         struct rf_apply_done       apply;

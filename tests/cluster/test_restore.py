@@ -136,6 +136,24 @@ def test_former_owner_keeps_rows_for_a_member_that_starts_late():
 
 
 @pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
+def test_clients_are_told_to_wait_until_the_last_member_is_restored():
+    """All replicas of some keys are up, and none can say yet that it lacks them."""
+    with Cluster(4) as cluster:
+        first = cluster.nodes[0]
+        fill(first)
+        for node in cluster.nodes:
+            back_up(node)
+        restore_all(cluster.nodes, started=cluster.nodes[:3])
+        first.sees("n1", "n2", "n3")
+        answers = [first.get(f"absent{i}", consistency=consistency) for i in range(40) for consistency in ("strong", "eventual")]
+        answers.append(first.request("GET", "/api/v1/tables/default/items"))
+        assert {(answer.status_code, answer.json()["code"]) for answer in answers} == {(503, "RF-REPLICAS-REBUILDING")}
+        cluster.nodes[3].start()
+        until(lambda: first.get("absent0", consistency="strong").status_code == 404, "the restore is over")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["join", "replace"])
 def test_rows_that_are_in_no_snapshot(step):
     """A new node took its snapshot before it got rows. Their former owner has deleted them, or has left, before its own. The

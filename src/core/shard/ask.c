@@ -291,6 +291,7 @@ struct rf_answer rf_answer_of_store(const struct rf_store_done *done)
 {
     struct rf_answer answer = {.status = done->status,
                                .to_write = done->kind != RF_STORE_READ,
+                               .is_refilling = done->is_refilling,
                                .trace = rf_store_done_trace(done)};
     switch ((int)done->kind) {
     case RF_STORE_APPLY:

@@ -14,8 +14,8 @@ void rf_read_reply(struct rf_shard *shard, struct rf_slot *slot, const struct rf
     rf_slot_reply(shard, slot, live ? RF_OK : RF_ITEM_NOT_FOUND, live ? row : &gone);
 }
 
-/* Returns the error code of a read that got too few answers. DATA_CORRUPT: all replicas may have lost the key (D10), so
- * waiting does not help. OVERLOADED or REPLICAS_REBUILDING: the busy replicas, or those that cannot say, would have
+/* Returns the error code of a read that got too few answers. DATA_CORRUPT: all replicas may have lost the key (D10), none
+ * is being refilled, and no other region has it, so waiting does not help. OVERLOADED or REPLICAS_REBUILDING: the busy replicas, or those that cannot say, would have
  * completed the quorum. */
 enum rf_rc rf_read_failure(const struct rf_slot *slot, struct rf_counts answers,
                            struct rf_counts needed)
@@ -31,7 +31,7 @@ enum rf_rc rf_read_failure(const struct rf_slot *slot, struct rf_counts answers,
             rf_count(&busy, replica);
         }
     }
-    if (silent.in[0] == slot->size.in[0]) {
+    if (silent.in[0] == slot->size.in[0] && !slot->has_refilling && !slot->table->has_far_owners) {
         return RF_DATA_CORRUPT;
     }
     if (busy.in[0] + busy.in[1] != 0 && rf_reach(rf_sum(answers, busy), needed)) {

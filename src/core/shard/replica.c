@@ -509,6 +509,9 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
         message->row.version = service->old_stamp;
     }
     message->digest = service->kind == RF_MSG_LIST ? service->digest : stored.digest;
+    if (done->status == RF_STORE_CANNOT_SAY) { /* there are no rows, so the flag is free */
+        message->digest = stored.is_refilling;
+    }
     message->value_hash = stored.value_hash;
     if (service->traced) {
         message->trace = stored.trace; /* it lies in the row's blob */

@@ -298,6 +298,7 @@ static void route_answer(struct rf_shard *shard, uint64_t id, uint64_t node,
     if (replica != NULL && (slot->state == RF_SLOT_RUNNING || slot->state == RF_SLOT_ANSWERED)) {
         rf_peer_responded(shard, replica);
         answer->current = rf_id_unpack(id).attempt == slot->attempt % RF_ID_ATTEMPTS;
+        slot->has_refilling = slot->has_refilling || answer->is_refilling;
         if (answer->status == RF_STORE_DIFFERS) {
             slot->may_start_again = true;
             rf_peer_differs(shard, node);
@@ -315,6 +316,7 @@ static void on_message_answer(struct rf_shard *shard, const struct rf_message *m
         .status = (enum rf_store_status)message->status,
         .to_write = message->kind != RF_MSG_READ_ACK,
         .digest = message->digest,
+        .is_refilling = message->status == RF_STORE_CANNOT_SAY && message->digest,
         .value_hash = message->value_hash,
         .trace = message->trace,
         .dot = message->dot,

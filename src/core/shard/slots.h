@@ -74,9 +74,10 @@ struct rf_replica {
 /* What a replica answered. */
 struct rf_answer {
     enum rf_store_status status;
-    bool                 to_write; /* it answers a write; else a read */
-    bool                 current;  /* it answers the slot's present attempt */
-    bool                 digest;   /* row is without its value */
+    bool                 to_write;     /* it answers a write; else a read */
+    bool                 current;      /* it answers the slot's present attempt */
+    bool                 digest;       /* row is without its value */
+    bool                 is_refilling; /* see struct rf_store_done */
     uint64_t             value_hash;
     struct rf_slice      trace; /* encoded; empty: none came along */
     struct rf_version    dot;   /* UPDATED, SEEN */
@@ -177,10 +178,11 @@ struct rf_slot {
     uint64_t                  token;
     uint64_t                  deadline_us;
 
-    struct rf_counts size;      /* replicas */
-    struct rf_counts needed;    /* answers */
-    struct rf_counts acks;      /* answers that count */
-    bool             looks_far; /* an eventual read: no copy in its region could answer */
+    struct rf_counts size;          /* replicas */
+    struct rf_counts needed;        /* answers */
+    struct rf_counts acks;          /* answers that count */
+    bool             looks_far;     /* an eventual read: no copy in its region could answer */
+    bool             has_refilling; /* a replica cannot say yet, and needs no help for that */
     bool may_start_again; /* a replica has another map, has left, or is busy during a change */
     uint64_t
         rests_until_us; /* end of the wait in RF_SLOT_WAIT_VIEW, or of the wait in rf_write_waits */

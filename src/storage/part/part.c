@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "storage/part/volatile.h"
 
 /* ---- Memtables ---------------------------------------------------------------------------- */
 
@@ -229,6 +230,11 @@ void rf_part_remove(struct rf_part *part, const struct rf_data_file *file)
     part->n_files--;
     memmove(&part->files[at], &part->files[at + 1],
             sizeof(struct rf_data_file *) * (part->n_files - at));
+}
+
+bool rf_part_is_refilling(const struct rf_part *part)
+{
+    return rf_losses_restored(&part->losses) != NULL || rf_volatile_awaits_refill(part);
 }
 
 void rf_part_note_damage(struct rf_part *part, struct rf_data_file *file,

@@ -255,6 +255,8 @@ RF_CHECKED struct rf_result rf_part_reserve(struct rf_part *part, uint32_t n);
 /* Inserts the file, newest first. Call rf_part_reserve before. */
 void rf_part_insert(struct rf_part *part, struct rf_data_file *file);
 void rf_part_remove(struct rf_part *part, const struct rf_data_file *file);
+/* Do the rows that the part lacks come back without help? They do after a restore, and after the crash of a volatile engine. */
+bool rf_part_is_refilling(const struct rf_part *part);
 /* A block of the file is damaged: hides the keys that it may have, also from the row cache. */
 void rf_part_note_damage(struct rf_part *part, struct rf_data_file *file,
                          const struct rf_sst_extent *block);

@@ -709,6 +709,7 @@ uint64_t rf_part_scan_answer(struct rf_tables *tables, struct rf_part_scan *scan
     bool can_say = judge(scan, &table->parts[scan->partition]) && scan->result.rc != RF_CORRUPT &&
                    scan->result.rc != RF_IO_ERROR;
     done->status = can_say ? RF_STORE_ABSENT : RF_STORE_CANNOT_SAY;
+    done->is_refilling = !can_say && rf_part_is_refilling(&table->parts[scan->partition]);
     if (can_say && !rf_ok(scan->result)) {
         done->status = RF_STORE_FAILED;
     }

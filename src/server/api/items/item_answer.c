@@ -194,6 +194,9 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
         snprintf(why, sizeof(why),
                  "too few replicas can say; they copy rows that they have lost. If "
                  "this lasts, `ringfort repair status` on their nodes says why");
+    } else if (rc == RF_DATA_CORRUPT) {
+        snprintf(why, sizeof(why),
+                 "`ringfort repair status` on the replicas' nodes says what to do");
     } else if (rc == RF_VALUE_REFUSED) {
         snprintf(why, sizeof(why), "%.*s", (int)reply->row.value.size,
                  (const char *)reply->row.value.data);
