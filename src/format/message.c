@@ -60,14 +60,15 @@ static void put_list_options(uint8_t **to, const struct rf_message *message)
     }
 }
 
-static void put_idem(uint8_t **to, const struct rf_idem *idem)
+static void put_idem(uint8_t **to, const struct rf_message *message)
 {
+    const struct rf_idem *idem = &message->idem;
     put_bytes(to, rf_slice(idem->hash, sizeof(idem->hash)));
     put_bytes(to, rf_slice(idem->body, sizeof(idem->body)));
     put(to, idem->ballot.hlc, 8);
     put(to, idem->ballot.writer, 8);
     put(to, idem->until_ms, 8);
-    put(to, idem->whole, 1);
+    put(to, idem->whole || message->as_former_owner, 1);
 }
 
 static void put_request(uint8_t **to, const struct rf_message *message)
@@ -100,7 +101,7 @@ static void put_request(uint8_t **to, const struct rf_message *message)
             put(to, message->mode, 1);
         }
         if (rf_idem_is_set(&message->idem)) {
-            put_idem(to, &message->idem);
+            put_idem(to, message);
         }
     }
 }
@@ -279,7 +280,7 @@ static void put_entry(uint8_t **to, const struct rf_message *message)
         put_slice16(to, message->row.key);
     } else if (message->kind == RF_MSG_WRITE) {
         if (rf_idem_is_set(&message->idem)) {
-            put_idem(to, &message->idem);
+            put_idem(to, message);
         }
         put_row(to, &message->row);
     } else if (message->kind == RF_MSG_READ_ACK) {
@@ -437,6 +438,11 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
         }
         if (reader->rest.size >= IDEM_SIZE) {
             get_idem(reader, &message->idem);
+        }
+        if (message->kind ==
+            RF_MSG_UPDATE) { /* releases up to 0.3 refuse an UPDATE with this flag */
+            message->as_former_owner = message->idem.whole;
+            message->idem.whole = false;
         }
     }
 }

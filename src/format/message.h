@@ -118,7 +118,7 @@ struct rf_message {
         digest; /* READ: a digest is enough; READ_ACK: the row is without its value. LIST, LIST_ACK: the same for summaries */
     bool
                     watched; /* READ, LIST: notify the requester when the key, or one with the prefix `context`, is written next */
-    bool            sees_all; /* UPDATE: see struct rf_update_op */
+    bool            sees_all, as_former_owner; /* UPDATE: see struct rf_update_op */
     struct rf_slice context; /* UPDATE: what the client has seen; LIST: a prefix; LIST_ACK: a key */
     /* LIST: see struct rf_scan_op. row.key: go on behind it, may be empty */
     uint32_t partition, n_partitions, max_bytes;

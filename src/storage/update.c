@@ -13,12 +13,17 @@ void rf_dots_init(struct rf_dots *dots, uint64_t random, uint64_t generation, ui
     dots->ids.state = rf_rng_next(&dots->ids); /* the sequences of two shards do not overlap */
 }
 
+static uint64_t new_id(struct rf_dots *dots)
+{
+    return rf_rng_next(&dots->ids) | 1; /* 0 stands for rows without history */
+}
+
 static uint64_t store_id(struct rf_store *store, const struct rf_search *search)
 {
     struct rf_dots *dots = &store->dots;
     uint64_t        losses = store->tables.losses.known;
     if (dots->id == 0 || dots->losses != losses || search->unreadable) {
-        dots->id = rf_rng_next(&dots->ids) | 1; /* 0 stands for rows without history */
+        dots->id = new_id(dots);
         dots->losses = losses;
     }
     return dots->id;
@@ -41,10 +46,12 @@ static bool is_repeated(const struct rf_store_op *op, const struct rf_lookup *re
 }
 
 /* The answer comes with what the store holds. It may hold nothing any more: then all owners have forgotten what was deleted. */
-static void return_present(const struct rf_lookup *row, struct rf_store_done *done)
+static void return_present(const struct rf_store_op *op, const struct rf_lookup *row,
+                           struct rf_store_done *done)
 {
     const struct rf_row *present = &row->search.best;
-    if (row->found == RF_FIND_CANNOT_SAY && done->status == RF_STORE_SEEN) {
+    if ((row->found == RF_FIND_CANNOT_SAY || op->as.update.as_former_owner) &&
+        done->status == RF_STORE_SEEN) {
         done->status =
             RF_STORE_CANNOT_SAY; /* the write itself may be lost here, and be nowhere else */
     } else if (rf_row_exists(present) && !rf_ok(rf_row_copy(present, &done->as.update.row))) {
@@ -87,14 +94,16 @@ static void perform(struct rf_store *store, struct rf_store_table *table,
                     const struct rf_lookup *record, struct rf_store_done *done, uint64_t *ret_seq)
 {
     const struct rf_search *search = &row->search;
-    struct rf_row           present = search->best;
+    bool                    is_former = op->as.update.as_former_owner;
+    struct rf_row           present = is_former ? (struct rf_row){0} : search->best;
     uint64_t                stamp = op->as.update.row.version.hlc;
     present.key = op->as.update.row.key;
     stamp = stamp > store->dots.last ? stamp : store->dots.last + 1;
     store->dots.last = stamp;
     /* A stamp from the future, of a client's clock, counts for its key only. */
-    done->as.update.dot = (struct rf_version){rf_set_stamp(&present, op->as.update.context, stamp),
-                                              store_id(store, search)};
+    done->as.update.dot =
+        (struct rf_version){rf_set_stamp(&present, op->as.update.context, stamp),
+                            is_former ? new_id(&store->dots) : store_id(store, search)};
     const struct rf_set_write write = {
         .dot = done->as.update.dot,
         .is_delete = (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,
@@ -108,7 +117,7 @@ static void perform(struct rf_store *store, struct rf_store_table *table,
     if (done->status == RF_STORE_UPDATED) {
         store_set(store, table, op, record, done, ret_seq);
     } else if (done->status == RF_STORE_TOO_MANY) {
-        return_present(row, done);
+        return_present(op, row, done);
     }
 }
 
@@ -125,7 +134,7 @@ struct rf_result rf_store_update(struct rf_store *store, struct rf_store_table *
         store->cannot_say++;
         done->status = RF_STORE_CANNOT_SAY;
     } else if (is_repeated(op, record, done)) {
-        return_present(row, done);
+        return_present(op, row, done);
         seq = record->search.seq;
     } else if (rf_store_is_full(store, op, &op->as.update.row, RF_APPLY_MERGE)) {
         done->status = RF_STORE_FULL;

@@ -244,6 +244,10 @@ struct rf_update_op {
     struct rf_slice context;
     /* The store has every acknowledged value of the key. */
     bool sees_all;
+    /* The store is the write's agreed performer, and owns the key no longer. What it has of the key may be outdated or half cleaned
+     * up, so the write is performed on an empty set, under an id of its own. If it was performed before, the status is CANNOT_SAY:
+     * the owners may never have got it. */
+    bool as_former_owner;
 };
 
 struct rf_update_done {

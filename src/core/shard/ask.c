@@ -119,6 +119,7 @@ void rf_ask_update(struct rf_shard *shard, struct rf_slot *slot, struct rf_repli
         op->as.update.row = *row;
         op->as.update.context = slot->op.context;
         op->as.update.sees_all = slot->as.update.needs_all;
+        op->as.update.as_former_owner = slot->as.update.asks_former_owner;
         op->as.update.idem = idem_now(shard, slot);
         return;
     }
@@ -127,6 +128,7 @@ void rf_ask_update(struct rf_shard *shard, struct rf_slot *slot, struct rf_repli
     message->row = *row;
     message->context = slot->op.context;
     message->sees_all = slot->as.update.needs_all;
+    message->as_former_owner = slot->as.update.asks_former_owner;
     message->idem = slot->op.idem;
 }
 

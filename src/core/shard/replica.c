@@ -314,7 +314,8 @@ static void set_payload(const struct rf_shard *shard, const struct rf_message *m
         op->as.update = (struct rf_update_op){.row = message->row,
                                               .idem = idem,
                                               .context = message->context,
-                                              .sees_all = message->sees_all};
+                                              .sees_all = message->sees_all,
+                                              .as_former_owner = message->as_former_owner};
         break;
     case RF_STORE_SCAN:
         op->as.scan = (struct rf_scan_op){

@@ -132,6 +132,7 @@ struct rf_update {
     bool     needs_all; /* the plugin must see them; when an owner is asked again, it has them */
     bool     rests;     /* the only owner that may perform the write was busy, and is asked again */
     uint64_t rest_us;   /* how long the request rested last; 0: not yet */
+    bool     asks_former_owner; /* the agreed performer owns the key no longer */
 };
 
 /* A step of a listing; list.c. */

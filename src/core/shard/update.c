@@ -40,24 +40,23 @@ static uint32_t informed_by(const struct rf_table *table, uint32_t group, uint32
     return acknowledged > shown ? acknowledged : shown;
 }
 
-/* The number of the owner that performs the write by agreement, from 1 on; 0: it is gone, or no owner any more. A step may have taken
- * its region out of the serving set. Then it is added behind the replicas until it has performed, and counts for no quorum. */
+/* The number of the replica that performs the write by agreement, from 1 on; 0: it is gone. A step may have taken it out of the serving
+ * set, or taken the key from it. It stays the performer, since no other node knows whether it has performed the write. It is added
+ * behind the replicas until it has answered, and counts for no quorum. */
 static uint8_t performer_of(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_replica *replica = rf_slot_replica(slot, slot->performer);
-    if ((rf_slot_owner_groups(slot, slot->performer) & RF_OWNER_BEFORE) == 0) {
-        return 0;
-    }
+    slot->as.update.asks_former_owner =
+        (rf_slot_owner_groups(slot, slot->performer) & RF_OWNER_BEFORE) == 0;
     if (replica == NULL) {
         const struct rf_peer *peer = rf_peer_of(shard, slot->performer);
-        if (peer == NULL || peer->dead) {
+        uint16_t              member = rf_ring_by_node(slot->view->ring, slot->performer);
+        if (peer == NULL || peer->dead || member == RF_NO_MEMBER || slot->n == RF_REPLICAS_MAX) {
             return 0;
         }
-        rf_assert(slot->n < RF_REPLICAS_MAX);
         replica = &slot->replicas[slot->n++];
-        *replica = (struct rf_replica){.node = slot->performer,
-                                       .member = rf_ring_by_node(slot->view->ring, slot->performer),
-                                       .state = RF_REPLICA_UNASKED};
+        *replica = (struct rf_replica){
+            .node = slot->performer, .member = member, .state = RF_REPLICA_UNASKED};
     }
     return replica->state == RF_REPLICA_DOWN ? 0 : (uint8_t)(replica - slot->replicas + 1);
 }
@@ -448,7 +447,10 @@ static void on_performed(struct rf_shard *shard, struct rf_slot *slot, struct rf
     slot->may_apply = false;
     owner->state = RF_REPLICA_FAILED;
     owner->status = (uint8_t)answer->status;
-    if (answer->status == RF_STORE_NEEDS_ALL && !update->needs_all) {
+    if (update->asks_former_owner &&
+        (answer->status == RF_STORE_CANNOT_SAY || answer->status == RF_STORE_NEEDS_ALL)) {
+        fail(shard, slot, RF_REPLICA_TIMEOUT);
+    } else if (answer->status == RF_STORE_NEEDS_ALL && !update->needs_all) {
         update->needs_all = true;
         gather(shard, slot);
     } else if (is_final(answer->status)) {

@@ -475,8 +475,14 @@ static struct rf_result update(struct rf_model_store *store, const struct rf_sto
 {
     const struct rf_model_row *old =
         map_find(&store->live, op->table, op->token, op->as.update.row.key);
-    struct rf_row  present = old != NULL ? old->row : (struct rf_row){.key = op->as.update.row.key};
+    bool          is_former = op->as.update.as_former_owner;
+    struct rf_row present =
+        old != NULL && !is_former ? old->row : (struct rf_row){.key = op->as.update.row.key};
     struct rf_idem idem = op->as.update.idem;
+    if (is_former && is_repeated(store, op, done) && done->status == RF_STORE_SEEN) {
+        done->status = RF_STORE_CANNOT_SAY;
+        return rf_result(RF_OK);
+    }
     done->status = RF_STORE_UPDATED;
     if (is_repeated(store, op, done) || refuses_full(store, op->table, &op->as.update.row)) {
         done->status = done->status == RF_STORE_UPDATED ? RF_STORE_FULL : done->status;
@@ -488,7 +494,8 @@ static struct rf_result update(struct rf_model_store *store, const struct rf_sto
                             ? op->as.update.row.version.hlc
                             : store->last_stamp + 1;
     done->as.update.dot = (struct rf_version){
-        rf_set_stamp(&present, op->as.update.context, store->last_stamp), store->id};
+        rf_set_stamp(&present, op->as.update.context, store->last_stamp),
+        is_former ? rf_rng_next(&(struct rf_rng){store->id ^ store->last_stamp}) | 1 : store->id};
     const struct rf_set_write write = {
         .dot = done->as.update.dot,
         .is_delete = (op->as.update.row.flags & RF_ROW_TOMBSTONE) != 0,

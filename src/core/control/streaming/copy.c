@@ -406,6 +406,18 @@ void rf_copy_note_given_up(struct rf_control *control, uint64_t table)
     control->stats.given_up_table = table;
 }
 
+/* Moves on to the next spare partner that is within reach. False: none is left, or spares are not asked. */
+static bool find_spare(struct rf_control *control, struct rf_copy *copy)
+{
+    while (copy->work.asks_spares && copy->partner < copy->sources.n) {
+        if (rf_members_is_reachable(&control->members, partner_at(copy, copy->partner))) {
+            return true;
+        }
+        copy->partner++;
+    }
+    return false;
+}
+
 /* The next partner that is alive; or the end of the chunk, when enough have given their rows. */
 static void ask_partner(struct rf_control *control, struct rf_copy *copy)
 {
@@ -418,12 +430,19 @@ static void ask_partner(struct rf_control *control, struct rf_copy *copy)
         return;
     }
     if (copy->salvages ? copy->gave + copy->outdated == n : is_enough && !copy->asks_all) {
-        judge_own(control, copy);
+        if (find_spare(control, copy)) {
+            begin_talk(control, copy, partner_at(copy, copy->partner++));
+        } else {
+            judge_own(control, copy);
+        }
         return;
     }
     for (; copy->partner < n; copy->partner++) {
         uint64_t partner = partner_at(copy, copy->partner);
-        if (!copy->asks_all && !copy->salvages && !rf_sources_want(&copy->sources, partner)) {
+        bool     is_spare =
+            copy->work.asks_spares && rf_members_is_reachable(&control->members, partner);
+        if (!copy->asks_all && !copy->salvages && !is_spare &&
+            !rf_sources_want(&copy->sources, partner)) {
             continue;
         }
         if (rf_members_can_answer(&control->members, partner)) {

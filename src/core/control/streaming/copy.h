@@ -20,6 +20,8 @@ struct rf_copy_work {
     bool            owns; /* the node is one of the owners before; else all of them are partners */
     bool            records;  /* not the table's rows, but the records of idempotency keys there */
     bool            lost_too; /* partners give what they have, also where they have lost rows */
+    /* Partners beyond the needed ones are asked too, while they answer: only a counter's performer may know that it has counted. */
+    bool asks_spares;
     bool of_volatile; /* if all partners answer and too few are whole, the rest is given up */
     /* When the disk was found to have lost rows of a volatile table; else 0. Partners that crash forget deletes before
      * tombstone_grace is over, so all own rows from before then count as old. */

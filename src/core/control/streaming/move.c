@@ -141,6 +141,7 @@ static bool list_tables(struct rf_control *control, const struct rf_view *view)
         const struct rf_table *of = &view->tables[t / LISTS];
         table->id = of->id;
         table->is_volatile = of->is_volatile;
+        table->performs_once = of->performs_once;
         table->arrives = t % LISTS < 2;
         table->records = t % 2 != 0;
         if (table->arrives) {
@@ -215,6 +216,7 @@ static bool begin_next(struct rf_control *control, struct rf_move_copy *one)
                                         .moves = true,
                                         .owns = !table->arrives,
                                         .records = table->records,
+                                        .asks_spares = table->performs_once,
                                         .of_volatile = table->is_volatile && !table->records};
             one->table = t;
             one->copy.accepted = table->accepted;

@@ -14,7 +14,7 @@ struct rf_move_table {
     bool          arrives; /* ranges that this node gets; else it keeps them (rf_ranges_kept) */
     bool          records; /* not its rows, but the records of idempotency keys there */
     struct rf_buf ranges;  /* rf_ranges_arriving */
-    bool          is_volatile;
+    bool          is_volatile, performs_once;
     bool          accepted;     /* an operator accepts that rows of missing owners are lost */
     uint32_t      begun, ended; /* shares */
     uint64_t      width;        /* of all ranges, in units of 2^20 tokens … */
