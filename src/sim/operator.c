@@ -44,6 +44,15 @@ static void check_equal(struct rf_sim *sim, const struct rf_sim_node *node,
     memcpy(sim->maps.data + map->epoch * sizeof(digest), &digest, sizeof(digest));
 }
 
+static uint32_t count_left(const struct rf_map *map)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < map->n; i++) {
+        n += map->members[i].state == RF_MEMBER_LEFT;
+    }
+    return n;
+}
+
 void rf_sim_note_map(struct rf_sim *sim, struct rf_sim_node *node)
 {
     const struct rf_map *map = rf_control_map(node->control);
@@ -59,6 +68,8 @@ void rf_sim_note_map(struct rf_sim *sim, struct rf_sim_node *node)
     node->epoch = map->epoch;
     check_equal(sim, node, map);
     if (map->epoch > sim->map.epoch) {
+        sim->member_left_us =
+            count_left(map) > count_left(&sim->map) ? sim->now_us : sim->member_left_us;
         sim->result.layouts += map->layout > sim->map.layout;
         rf_map_fini(&sim->map);
         rf_assert(rf_ok(rf_map_copy(map, &sim->map)));

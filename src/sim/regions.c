@@ -170,6 +170,16 @@ bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node)
     return is_severed && rf_sim_needs_wan(sim, node);
 }
 
+bool rf_sim_was_cut_lately(const struct rf_sim *sim)
+{
+    bool was_cut = false;
+    for (uint32_t i = 0; i < RF_SIM_REGIONS * RF_SIM_REGIONS; i++) {
+        uint64_t until_us = sim->regions.severed_until_us[i / RF_SIM_REGIONS][i % RF_SIM_REGIONS];
+        was_cut = was_cut || (until_us != 0 && sim->now_us < until_us + RECOVERY_US);
+    }
+    return was_cut;
+}
+
 /* ---- Promises ------------------------------------------------------------------------------- */
 
 uint32_t rf_sim_scope(const struct rf_sim *sim, uint32_t node)

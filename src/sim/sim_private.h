@@ -341,8 +341,9 @@ struct rf_sim {
     struct rf_map map;               /* the newest that any node has used */
     struct rf_buf maps;              /* digest of the map of each epoch */
     struct rf_buf answers;           /* to commands */
-    uint64_t      map_taken_us;      /* when a node last began to use a newer map */
-    uint64_t      known_epoch;       /* of the newest map, when all nodes used it; else 0 */
+    uint64_t      member_left_us; /* when a map last had a further member that has left; 0: never */
+    uint64_t      map_taken_us;   /* when a node last began to use a newer map */
+    uint64_t      known_epoch;    /* of the newest map, when all nodes used it; else 0 */
     /* Gossip at scale. */
     uint64_t deaths; /* RF_FX_ALIVE false about nodes that are up */
 };
@@ -423,6 +424,11 @@ void rf_sim_read_done(struct rf_sim *sim, struct rf_sim_node *node, uint32_t sha
 struct rf_table rf_sim_table_in(const struct rf_sim *sim, const struct rf_map *map);
 struct rf_view *rf_sim_view_of(struct rf_sim *sim, const struct rf_control *control);
 void            rf_sim_views_fini(struct rf_sim *sim);
+
+/* --- excuses.c */
+/* May the request end with this error? In a run with faults, any request may fail. */
+bool rf_sim_may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
+                     const struct rf_sim_op *op, const struct rf_reply *reply);
 
 /* --- workload.c */
 void rf_sim_client_run(struct rf_sim *sim, uint32_t client);
@@ -566,6 +572,8 @@ uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t t
 bool rf_sim_needs_wan(const struct rf_sim *sim, uint32_t node);
 /* May a cut alone make requests to this node fail? */
 bool rf_sim_may_be_cut_off(const struct rf_sim *sim, uint32_t node);
+/* Is a link between regions cut, or was it so lately that comparisons may not have caught up? */
+bool rf_sim_was_cut_lately(const struct rf_sim *sim);
 /* Nodes with the same number keep each other's promises. */
 uint32_t rf_sim_scope(const struct rf_sim *sim, uint32_t node);
 /* Must `node` keep what `giver` has promised at that time? */

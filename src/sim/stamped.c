@@ -99,7 +99,8 @@ bool rf_sim_may_refuse_stamp(const struct rf_sim *sim, const struct rf_sim_op *o
     /* A repeat may find its write replaced on the two replicas that are left, of which only one has held it. Only the third could decide. */
     bool split = op->source != 0 && sim->is_rack_lost && !sim->is_rack_back &&
                  reply->outcome_unknown && sim->now_us < op->start_us + SPLIT_VOTES_US;
-    return reply->rc == RF_STAMP_PASSED || reply->rc == RF_STAMP_AHEAD ||
-           reply->rc == RF_STAMP_TOO_OLD || reply->rc == RF_STAMP_UNSUPPORTED ||
-           (op->stamp.hlc != 0 && (forgotten || split) && reply->rc == RF_REPLICA_TIMEOUT);
+    return op->stamp.hlc != 0 &&
+           (reply->rc == RF_STAMP_PASSED || reply->rc == RF_STAMP_AHEAD ||
+            reply->rc == RF_STAMP_TOO_OLD || reply->rc == RF_STAMP_UNSUPPORTED ||
+            ((forgotten || split) && reply->rc == RF_REPLICA_TIMEOUT));
 }

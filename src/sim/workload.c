@@ -769,34 +769,6 @@ static void check_explain(struct rf_sim *sim, const struct rf_sim_op *op,
     sim->result.explained += explain != NULL;
 }
 
-/* May the request fail in this way without any fault? */
-static bool may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
-                     const struct rf_sim_op *op, const struct rf_reply *reply)
-{
-    /* The owner that was to perform the write has left before it did. */
-    bool left = rf_sim_is_operated(sim) && sim->table.performs_once && op->keyed &&
-                reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown;
-    /* Rivals may overtake a conditional write in all its tries (docs/conditional.md), but hardly ever. */
-    bool met = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && reply->outcome_unknown &&
-               sim->result.unknown <= 1 + sim->result.acked / 1000;
-    /* A few of those whose every round crosses the WAN run out of tries or time (docs/regions.md). */
-    bool crosses = op->began_far || rf_sim_needs_wan(sim, node->index);
-    bool far = op->conditional && reply->rc == RF_REPLICA_TIMEOUT && crosses &&
-               sim->result.unknown <= 5 + sim->result.acked / 20;
-    /* A cut leaves rows on only some replicas. Beyond tombstone_grace the others take them only from a comparison (docs/regions.md). */
-    bool partly = sim->result.cuts != 0 && rf_sim_is_forgetful(sim) && op->kind == RF_CLIENT_GET &&
-                  op->strong && reply->rc == RF_REPLICA_TIMEOUT && reply->acked >= reply->needed;
-    /* A write that is sent again keeps its client's timestamp, which may have outlived tombstone_grace in a cut. */
-    bool stale = reply->rc == RF_TIMESTAMP_TOO_OLD && op->source != 0 &&
-                 op->timestamp_ms + sim->table.tombstone_grace_ms < sim->latest_ms;
-    /* A request whose quorum lies beyond a cut gets too few answers, and no other error. */
-    bool severed = (reply->rc == RF_REPLICA_TIMEOUT || reply->rc == RF_QUORUM_UNAVAILABLE) &&
-                   rf_sim_may_be_cut_off(sim, node->index);
-    return !rf_sim_is_calm(sim) || left || met || far || partly || stale || op->misuse ||
-           rf_sim_may_refuse_stamp(sim, op, reply) || rf_sim_has_most_siblings(reply) ||
-           reply->rc == RF_PRECONDITION_FAILED || rf_sim_has_left(sim, node) || severed;
-}
-
 /* A reply to a client that is not in the history. */
 static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
                     const struct rf_reply *reply)
@@ -846,7 +818,7 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
     sim->result.acked += acked;
     sim->result.failed += op->state == RF_SIM_OP_NOT_APPLIED;
     sim->result.unknown += op->state == RF_SIM_OP_UNKNOWN;
-    if (!acked && !may_fail(sim, node, op, reply)) {
+    if (!acked && !rf_sim_may_fail(sim, node, op, reply)) {
         rf_sim_violation(sim, "node %u: a request failed without any fault: %s (began at %llu us)",
                          node->index, rf_rc_code(reply->rc), (unsigned long long)op->start_us);
     }

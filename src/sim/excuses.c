@@ -1,0 +1,59 @@
+/* The ways in which a request may fail in a run without faults. Each one names its error, and the page of the manual that admits it. */
+#include "sim/sim_private.h"
+
+#define MAP_SPREADS_US 2000000u /* until every coordinator has a new map */
+
+/* The request has got the answer that it asked for. */
+static bool is_refused_rightly(const struct rf_sim *sim, const struct rf_sim_op *op,
+                               const struct rf_reply *reply)
+{
+    /* A write that is sent again keeps its client's timestamp, which may have outlived tombstone_grace in a cut. */
+    bool is_outdated = reply->rc == RF_TIMESTAMP_TOO_OLD && op->source != 0 &&
+                       op->timestamp_ms + sim->table.tombstone_grace_ms < sim->latest_ms;
+    return is_outdated || (op->misuse && reply->rc == RF_IDEMPOTENCY_CONFLICT) ||
+           (op->conditional && reply->rc == RF_PRECONDITION_FAILED) ||
+           rf_sim_has_most_siblings(reply);
+}
+
+/* clients.md: the node that was to perform the change of a counter has left the cluster since the first try. */
+static bool has_lost_performer(const struct rf_sim *sim, const struct rf_sim_op *op,
+                               const struct rf_reply *reply)
+{
+    const struct rf_sim_op *first = op->source == 0 ? op : &sim->ops[op->source - 1];
+    return sim->table.performs_once && op->keyed && reply->outcome_unknown &&
+           sim->member_left_us != 0 && sim->member_left_us + MAP_SPREADS_US >= first->start_us;
+}
+
+/* conditional.md: rivals hardly ever overtake a conditional write in all its tries. regions.md: across the WAN, a few run out of time. */
+static bool is_overtaken(const struct rf_sim *sim, const struct rf_sim_node *node,
+                         const struct rf_sim_op *op, const struct rf_reply *reply)
+{
+    bool is_far = op->began_far || rf_sim_needs_wan(sim, node->index);
+    return op->conditional &&
+           (is_far ? sim->result.unknown <= 5 + sim->result.acked / 20
+                   : reply->outcome_unknown && sim->result.unknown <= 1 + sim->result.acked / 1000);
+}
+
+/* regions.md: a cut has left a row on only some replicas. Beyond tombstone_grace, the others take it only from a comparison. */
+static bool has_partly_arrived(const struct rf_sim *sim, const struct rf_sim_op *op,
+                               const struct rf_reply *reply)
+{
+    return rf_sim_was_cut_lately(sim) && rf_sim_is_forgetful(sim) && op->kind == RF_CLIENT_GET &&
+           op->strong && reply->acked >= reply->needed;
+}
+
+bool rf_sim_may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
+                     const struct rf_sim_op *op, const struct rf_reply *reply)
+{
+    bool is_late = reply->rc == RF_REPLICA_TIMEOUT;
+    /* The server refuses all requests on a node that has left, which this host does not. */
+    if (!rf_sim_is_calm(sim) || rf_sim_has_left(sim, node) || is_refused_rightly(sim, op, reply) ||
+        rf_sim_may_refuse_stamp(sim, op, reply)) {
+        return true;
+    }
+    if (rf_sim_may_be_cut_off(sim, node->index)) { /* regions.md: the quorum lies beyond a cut */
+        return is_late || reply->rc == RF_QUORUM_UNAVAILABLE;
+    }
+    return is_late && (has_lost_performer(sim, op, reply) || is_overtaken(sim, node, op, reply) ||
+                       has_partly_arrived(sim, op, reply));
+}
