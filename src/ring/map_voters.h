@@ -22,6 +22,10 @@ bool rf_map_replace_voters(struct rf_map *map, rf_map_is_down *is_down, void *co
  * epoch is RF_MAP_JUMP higher, above all on which the missing ones may have agreed. Refused while a majority is up.
  * @param is_down as for rf_map_cancel */
 #define RF_MAP_JUMP (1u << 20)
+static inline bool rf_map_was_recovered(const struct rf_map *map)
+{
+    return map->epoch > RF_MAP_JUMP;
+}
 const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *context);
 /* A silent member has a vote again. */
 const char *rf_map_hear(struct rf_map *map, uint64_t node);

@@ -139,7 +139,7 @@ static bool may_send(struct rf_control *control, const struct rf_message *messag
         return true;
     }
     struct rf_node_entry *sender = rf_members_by_node(&control->members, message->from);
-    if (sender == NULL && message->kind == RF_MSG_MAP) {
+    if (sender == NULL && (message->kind == RF_MSG_MAP || message->kind == RF_MSG_MAP_ACK)) {
         return rf_maps_has_left(control, message); /* it learns that from the map */
     }
     if (sender == NULL || sender->shared->name_hash != message->from_name) {
@@ -168,6 +168,8 @@ static void on_map(struct rf_control *control, const struct rf_message *message)
 {
     if (message->body.size != 0 && message->body.data[0] == RF_MAP_MOVE) {
         rf_move_message(control, message);
+    } else if (message->body.size != 0 && message->body.data[0] == RF_MAP_GONE) {
+        rf_split_message(control, message);
     } else {
         rf_proposals_message(control, message);
     }
@@ -322,6 +324,7 @@ static void round_if_due(struct rf_control *control)
     if (rf_twin_may_serve(control)) { /* before that, the host knows no member's address */
         rf_clock_poll_round(control);
         rf_reach_round(control);
+        rf_split_round(control);
     }
 }
 

@@ -103,6 +103,8 @@ uint32_t rf_control_release(const struct rf_control *control, uint32_t index);
 const char *rf_control_lacks(const struct rf_control *control, uint32_t features, bool live_only);
 /* A member of another cluster that misses this node, which has then founded its own in error and must not serve. NULL: there is none. */
 const char *rf_control_rival(const struct rf_control *control);
+/* A node of another side of this cluster that was heard lately, and goes on with a map of its own. NULL: there is none. */
+const char *rf_control_split(const struct rf_control *control);
 
 /* Does the machine ask its seeds, so that the addresses behind their names are wanted? */
 bool rf_control_wants_seeds(const struct rf_control *control);

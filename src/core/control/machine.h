@@ -25,6 +25,7 @@
 #include "core/control/streaming/rebuild.h"
 #include "core/control/topology/releases.h"
 #include "core/control/repair/repair.h"
+#include "core/control/topology/split.h"
 #include "core/control/gossip/twin.h"
 #include "core/control/topology/upkeep.h"
 #include "core/control/repair/witness.h"
@@ -63,6 +64,7 @@ struct rf_control {
     struct rf_witness        witness;
     struct rf_reach          reach;
     struct rf_calls          calls;
+    struct rf_split          split;
     struct rf_view
         *view; /* the one that repair and streaming use; one reference, NULL before the first */
     struct rf_buf     *bodies;   /* RF_BODIES_MAX buffers for the messages of a step; borrowed */

@@ -4,9 +4,10 @@
 #include "core/control/machine.h"
 
 #define STATE_FORMAT 2u
-#define STATE_FORMAT_DOUBTS 3u  /* the same, followed by what put_doubts writes */
-#define STATE_FORMAT_SKIPPED 4u /* as 3; the store must still forget its marks */
-#define MEMBER_BYTES 80u        /* about, in the map and the table together */
+#define STATE_FORMAT_DOUBTS 3u   /* the same, followed by what put_doubts writes */
+#define STATE_FORMAT_SKIPPED 4u  /* as 3; the store must still forget its marks */
+#define STATE_FORMAT_DEPARTED 5u /* as 3, followed by what put_departed writes */
+#define MEMBER_BYTES 80u         /* about, in the map and the table together */
 #define RETRY_US 1000000u
 #define REST_US 10000u    /* after a write, for each member: changes of entries only */
 #define LOST_US 10000000u /* without a completion of the store */
@@ -72,14 +73,42 @@ static void get_doubts(struct rf_control *control, struct rf_reader *reader)
     control->calls.had_rival = rf_get_u8(reader) != 0;
 }
 
+/* Only a cluster that was recovered can be split, and it needs these addresses to find the other side (topology/split.h). */
+static void put_departed(const struct rf_calls *calls, bool skipped, struct rf_buf *buf)
+{
+    rf_put_u8(buf, skipped);
+    rf_put_u8(buf, (uint8_t)rf_calls_n_departed(calls));
+    for (uint32_t i = rf_calls_n_departed(calls); i > 0; i--) {
+        rf_member_encode(buf, &calls->departed[(calls->n_departed - i) % RF_DEPARTED_MAX].member);
+    }
+}
+
+static struct rf_result get_departed(struct rf_control *control, struct rf_reader *reader)
+{
+    struct rf_calls *calls = &control->calls;
+    control->maps.skipped_to = rf_get_u8(reader) != 0 ? control->maps.map.layout : 0;
+    uint32_t n = rf_get_u8(reader);
+    if (n > RF_DEPARTED_MAX) {
+        return rf_result(RF_CORRUPT);
+    }
+    for (; calls->n_departed < n; calls->n_departed++) {
+        RF_TRY(rf_member_decode(reader, &calls->departed[calls->n_departed].member));
+    }
+    return rf_result(RF_OK);
+}
+
 static void encode_state(const struct rf_control *control, struct rf_buf *buf)
 {
     /* Without the feature, the node may still go back to a release that cannot read the format. */
     bool skipped = control->maps.skipped_to != 0 &&
                    (rf_maps_newest(control)->features & RF_FEATURE_REGIONS) != 0;
-    bool doubts = control->witness.accepted_ms != 0 || has_rival(control) || skipped;
+    bool departed = control->calls.n_departed != 0 && rf_map_was_recovered(rf_maps_newest(control));
+    bool doubts = control->witness.accepted_ms != 0 || has_rival(control) || skipped || departed;
     rf_assert(control->cluster != 0);
-    rf_put_u8(buf, skipped ? STATE_FORMAT_SKIPPED : doubts ? STATE_FORMAT_DOUBTS : STATE_FORMAT);
+    rf_put_u8(buf, departed  ? STATE_FORMAT_DEPARTED
+                   : skipped ? STATE_FORMAT_SKIPPED
+                   : doubts  ? STATE_FORMAT_DOUBTS
+                             : STATE_FORMAT);
     rf_put_u64(buf, control->cluster);
     put_map(buf, rf_maps_newest(control));
     rf_agree_put_state(&control->agree.vote, buf);
@@ -90,13 +119,16 @@ static void encode_state(const struct rf_control *control, struct rf_buf *buf)
     if (doubts) {
         put_doubts(control, buf);
     }
+    if (departed) {
+        put_departed(&control->calls, skipped, buf);
+    }
 }
 
 struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state)
 {
     struct rf_reader reader = rf_reader(state);
     uint8_t          format = rf_get_u8(&reader);
-    if (format < STATE_FORMAT || format > STATE_FORMAT_SKIPPED) {
+    if (format < STATE_FORMAT || format > STATE_FORMAT_DEPARTED) {
         return rf_result(RF_CORRUPT);
     }
     control->cluster = rf_get_u64(&reader);
@@ -139,11 +171,18 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
             return rf_result(RF_CORRUPT);
         }
     }
-    if (!rf_members_use_map(&control->members, &control->maps.map)) {
-        return rf_result(RF_NO_MEMORY);
-    }
     if (format != STATE_FORMAT) {
         get_doubts(control, &reader);
+    }
+    if (format == STATE_FORMAT_DEPARTED) {
+        RF_TRY(get_departed(control, &reader));
+    }
+    /* The first state with a new map still has the entries of those that leave with it. */
+    if (rf_map_was_recovered(&control->maps.map)) {
+        rf_calls_note_departed(control);
+    }
+    if (!rf_members_use_map(&control->members, &control->maps.map)) {
+        return rf_result(RF_NO_MEMORY);
     }
     return rf_result(reader.bad ? RF_CORRUPT : RF_OK);
 }

@@ -453,6 +453,18 @@ static void watch_rival(struct rf_control_host *host)
     }
 }
 
+static void watch_split(struct rf_control_host *host)
+{
+    const char *peer = rf_control_split(host->control);
+    if (peer != NULL && !host->is_split) {
+        rf_log(
+            RF_LOG_ERROR, "cluster_split",
+            "peer=%s text=\"that node is on another side of this cluster, which went on by itself; `ringfort health` says what to do\"",
+            peer);
+    }
+    host->is_split = peer != NULL;
+}
+
 static void watch_partitions(struct rf_control_host *host)
 {
     struct rf_server *server = host->base.server;
@@ -509,6 +521,7 @@ static void run_machine(struct rf_control_host *host)
     atomic_store(&host->hints_damaged, stats.hints_damaged);
     log_damaged_hints(host, stats.hints_damaged);
     watch_rival(host);
+    watch_split(host);
     watch_partitions(host);
     rf_repairs_watch_volatile(host);
     rf_releases_publish(host);

@@ -84,7 +84,7 @@ static bool accept_map(struct rf_vote *vote, struct rf_slice bytes)
     struct rf_map map = {0};
     struct rf_buf copy = {0};
     rf_buf_append_slice(&copy, bytes);
-    bool valid = rf_ok(rf_map_decode(bytes, &map)) && map.epoch == vote->epoch && !copy.failed;
+    bool valid = rf_ok(rf_map_decode(bytes, &map)) && map.epoch >= vote->epoch && !copy.failed;
     rf_map_fini(&map);
     if (!valid) {
         rf_buf_fini(&copy);
@@ -257,7 +257,7 @@ static void begin_round(struct rf_control *control)
 /* The map that this node wants. */
 static void set_own(struct rf_proposal *proposal, const struct rf_map *next)
 {
-    rf_assert(next->epoch == proposal->epoch);
+    rf_assert(next->epoch >= proposal->epoch); /* higher, to outbid another side (split.h) */
     rf_buf_clear(&proposal->own);
     rf_map_encode(&proposal->own, next);
 }

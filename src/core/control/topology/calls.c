@@ -5,7 +5,6 @@
 
 #define CALLED_MAX 4u /* members in a round */
 #define WAIT_ROUNDS 2u
-#define DEPARTED_US (3600u * (uint64_t)RF_SECOND_US)
 #define YOUNG_US (86400u * (uint64_t)RF_SECOND_US)
 
 static bool is_voter(const struct rf_control *control)
@@ -60,7 +59,7 @@ void rf_calls_note_departed(struct rf_control *control)
         const struct rf_member *member = rf_entry_member(&control->members.entries[i]);
         if (rf_map_is_gone(map, member->node) && rf_map_by_name(map, member->name) == NULL) {
             self->departed[self->n_departed++ % RF_DEPARTED_MAX] =
-                (struct rf_departed){*member, control->now.mono_us + DEPARTED_US};
+                (struct rf_departed){*member, control->now.mono_us + RF_DEPARTED_US};
         }
     }
 }

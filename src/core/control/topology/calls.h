@@ -14,6 +14,7 @@ struct rf_control;
 struct rf_message;
 
 #define RF_DEPARTED_MAX 4u
+#define RF_DEPARTED_US UINT64_C(3600000000) /* for so long a departed member is called */
 
 struct rf_departed {
     struct rf_member member;
@@ -31,6 +32,11 @@ struct rf_calls {
     char rival[RF_NAME_MAX + 1]; /* it came after this node had got a cluster; else empty */
     bool had_rival;              /* in the run before this one; durable */
 };
+
+static inline uint32_t rf_calls_n_departed(const struct rf_calls *calls)
+{
+    return calls->n_departed < RF_DEPARTED_MAX ? calls->n_departed : RF_DEPARTED_MAX;
+}
 
 void rf_calls_run(struct rf_control *control); /* in every step */
 /* Makes the body of a call; NULL: the node cannot introduce itself. */

@@ -394,6 +394,7 @@ static void admit(struct rf_control *control, const struct rf_message *message,
             "this node has left the cluster for good, or another one has its name and tokens now; give it "
             "an empty data directory");
         rf_maps_fetch(control, message, 0); /* with its old map, it would go on serving */
+        rf_split_answer(control, message);
     } else if (former != 0) {
         admit_again(control, message, asker, former);
     } else if (rf_twin_merge(control, asker, 0) && !introduces) {
@@ -514,6 +515,9 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
     uint64_t own = control->cluster != 0 ? control->cluster : control->config.cluster;
     if (control->forming.needed_partitions != 0) {
         return; /* the next start asks again */
+    }
+    if (rf_map_is_gone(&control->maps.map, sayer.node)) {
+        return; /* the other side of a split would tell this node to erase its data */
     }
     if (refusal.size != 0) {
         (void)rf_get_u32(&reader); /* features */

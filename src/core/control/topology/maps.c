@@ -310,6 +310,9 @@ void rf_maps_differ(struct rf_control *control, uint64_t node)
 
 void rf_maps_note(struct rf_control *control, uint64_t node, uint64_t epoch)
 {
+    if (epoch > control->maps.map.epoch && rf_map_is_gone(&control->maps.map, node)) {
+        return; /* the map of a removed side never counts (split.h) */
+    }
     control->members.newest_epoch =
         epoch > control->members.newest_epoch ? epoch : control->members.newest_epoch;
     if (epoch > rf_maps_newest(control)->epoch) {

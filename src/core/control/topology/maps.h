@@ -10,10 +10,12 @@
 enum rf_map_message {
     RF_MAP_PREPARE = 1, /* agree.c */
     RF_MAP_ACCEPT = 2,
-    RF_MAP_FETCH = 3,   /* epoch: the asker's. Who has a newer map sends it */
-    RF_MAP_HERE = 4,    /* a map on which the members have agreed */
-    RF_MAP_SOON = 6,    /* a member proposes a map: owners may change. u8: 1 = pass this on */
-    RF_MAP_USED = 5,    /* confirm.c; the answer's epoch is that of the map in use */
+    RF_MAP_FETCH = 3, /* epoch: the asker's. Who has a newer map sends it */
+    RF_MAP_HERE = 4,  /* a map on which the members have agreed */
+    RF_MAP_SOON = 6,  /* a member proposes a map: owners may change. u8: 1 = pass this on */
+    RF_MAP_USED = 5,  /* confirm.c; the answer's epoch is that of the map in use */
+    RF_MAP_GONE =
+        7, /* split.c; the epoch is the sender's. u8: 1 = the receiver is gone by the sender's map */
     RF_MAP_MOVE = 0x40, /* from here on: about the copies of arriving owners */
 };
 

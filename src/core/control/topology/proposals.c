@@ -25,7 +25,8 @@ void rf_proposals_message(struct rf_control *control, const struct rf_message *m
         rf_maps_soon(control, &reader);
     } else if (kind == RF_MAP_FETCH) {
         rf_maps_fetch(control, message, epoch);
-    } else if (kind == RF_MAP_HERE && epoch > rf_maps_newest(control)->epoch) {
+    } else if (kind == RF_MAP_HERE && epoch > rf_maps_newest(control)->epoch &&
+               !rf_map_is_gone(&control->maps.map, message->from)) {
         rf_maps_here(control, reader.rest);
     }
 }
@@ -36,8 +37,7 @@ void rf_proposals_make(struct rf_control *control, struct rf_map *next)
 {
     const struct rf_maps *maps = &control->maps;
     rf_assert(maps->map.epoch != 0);
-    if (!rf_agree_is_busy(control) && next->epoch == maps->map.epoch + 1 &&
-        maps->taken.epoch == 0) {
+    if (!rf_agree_is_busy(control) && next->epoch > maps->map.epoch && maps->taken.epoch == 0) {
         rf_agree_propose(control, next);
     }
     rf_map_fini(next);
