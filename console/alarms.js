@@ -6,6 +6,9 @@ const VERDICTS = {
   healthy: ["good", "Healthy"], degraded: ["warn", "Degraded: serving, but needs attention"], unavailable: ["bad", "Unavailable: requests fail"],
 };
 
+// These follow from other problems, and are shown below their causes.
+const EFFECTS = ["reads_fail", "strong_reads_fail", "writes_fail"];
+
 // An alarm is [tone, what is wrong, what to do].
 function showVerdict(tone, verdict, facts, alarms) {
   document.title = `${verdict} · Ringfort`;
@@ -18,7 +21,8 @@ export function showHealth({verdict, nodes_up, nodes_total, serves, problems}) {
     toned("quiet", nodes_total ? `${nodes_up} of ${count(nodes_total, "node")} up` : "no cluster yet"),
     ...Object.entries(KINDS).map(([kind, words]) => serves[kind] ? toned("good", `✓ ${words}`) : toned("bad", `✗ ${words}`)),
   ];
-  showVerdict(...VERDICTS[verdict], facts, problems.map(({severity, text, advice}) => [severity === "critical" ? "bad" : "warn", text, advice]));
+  const ordered = [...problems].sort((a, b) => EFFECTS.includes(a.code) - EFFECTS.includes(b.code));
+  showVerdict(...VERDICTS[verdict], facts, ordered.map(({severity, text, advice}) => [severity === "critical" ? "bad" : "warn", text, advice]));
 }
 
 export function showUnreachable(error) {

@@ -76,15 +76,12 @@ function describeLag({behind, node, seconds}) {
 }
 
 // One table for each region. `regions` lacks those in which no node owns data.
-function groupNodes(nodes, {regions = [], warnings = []}) {
+function groupNodes(nodes, {regions = []}) {
   const names = [...new Set([...regions.map(({name}) => name), ...nodes.map(({region}) => region)])];
   const rows = nodes.map(row);
   if (names.length < 2) return table(HEADS, rows);
-  return [
-    ...names.map(name => html("section", {"aria-label": `Region ${name}`}, html("h3", {}, `Region ${name}`),
-      regions.find(region => region.name === name)?.lags.map(describeLag), table(HEADS, rows.filter((_, i) => nodes[i].region === name)))),
-    ...warnings.map(text => html("p", {class: "warn"}, withCode(text))),
-  ];
+  return names.map(name => html("section", {"aria-label": `Region ${name}`}, html("h3", {}, `Region ${name}`),
+    regions.find(region => region.name === name)?.lags.map(describeLag), table(HEADS, rows.filter((_, i) => nodes[i].region === name))));
 }
 
 export async function showNodes({nodes, ring_digest, topology}) {
@@ -93,5 +90,6 @@ export async function showNodes({nodes, ring_digest, topology}) {
     if (answer.status === 200) ring = measure(answer.body);
   }
   show("ring", drawRing(nodes), note("Outside: who owns the tokens. Inside: the shares."));
-  show("nodes", groupNodes(nodes, topology));
+  show("node-tables", groupNodes(nodes, topology));
+  show("node-warnings", (topology.warnings ?? []).map(text => html("p", {class: "warn"}, withCode(text))));
 }

@@ -22,6 +22,9 @@ pytestmark = pytest.mark.needs("chromium")
 HOSTILE = """<img src=x onerror="alert(1)"><script>alert(2)</script> &amp; '+%41?#ü"""
 LATENCY_LINES = "return [...document.querySelectorAll('#traffic figure:nth-child(2) path')].map(line => line.getAttribute('d'))"
 LATENCY_LABELS = "return [...document.querySelectorAll('#traffic figure:nth-child(2) text')].map(label => label.textContent).join(' ')"
+WARNINGS_FIT = """document.body.style.width = "600px";
+    const all = [...document.querySelectorAll("#nodes p.warn")].filter(one => one.textContent.includes("voters"));
+    return all.length > 0 && all.every(one => one.scrollWidth <= one.clientWidth)"""
 PATIENCE = 120  # seconds; it only ends a test that would never end
 
 
@@ -345,6 +348,8 @@ def test_nodes_die(browser, cluster):
         second.kill()
         page.shows("#verdict", "^Unavailable: requests fail 1 of 3 nodes up ✓ Eventual reads ✗ Strong reads ✗ Writes")
         page.shows("#table-list", "default unavailable Writes fail for all keys Strong reads fail for all keys A replica")
+        page.go("Overview")
+        page.shows("#alarms", "^n2 and n3 are down .* Strong reads fail")
         first.kill()
         page.shows("#verdict", "^No status from this node")
 
@@ -353,5 +358,6 @@ def test_nodes_are_grouped_by_region(browser, configured):
     cluster = configured(nodes=2, regions=2)
     with console(browser, cluster.nodes[0], cluster.token) as page:
         page.shows("#nodes", r"^Region eu \S+ s behind us \(n[12]\) Node .* n1 up .* n2 up .* Region us \S+ s behind eu .* n3 up .* n4 up .* eu has 2 of the 4 voters")
+        assert browser.execute_script(WARNINGS_FIT)
         page.go("Tables")
         page.shows("#tables", "2 in eu, 2 in us quorum: local")
