@@ -41,3 +41,12 @@ bool rf_rack_make(const char *region, const char *name, char ret_rack[RF_NAME_MA
     memcpy(ret_rack + prefix, name, strlen(name) + 1);
     return true;
 }
+
+bool rf_regions_has_most_in(const struct rf_regions *regions, uint64_t region)
+{
+    uint32_t there = 0, elsewhere = 0;
+    for (uint32_t r = 0; r < regions->n; r++) {
+        *(regions->ids[r] == region ? &there : &elsewhere) += regions->copies[r];
+    }
+    return there > elsewhere;
+}

@@ -78,5 +78,7 @@ static inline uint32_t rf_regions_smallest_set(const struct rf_regions *regions)
     }
     return rf_regions_are_apart(regions) ? least : sum;
 }
+/* Does the region have more than half of the copies? */
+bool rf_regions_has_most_in(const struct rf_regions *regions, uint64_t region);
 
 #endif

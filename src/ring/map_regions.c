@@ -100,7 +100,7 @@ const char *rf_map_needs_region(const struct rf_map *map, const struct rf_region
     if (!has_other) {
         return "has copies in no other region: drop it, and restore it from a backup";
     }
-    return regions.scope == RF_QUORUM_GLOBAL
+    return regions.scope == RF_QUORUM_GLOBAL && !rf_regions_has_most_in(&regions, region)
                ? "is global, and the copies that are left could each miss a write: first take the region out of it with `ringfort table apply`"
                : NULL;
 }

@@ -30,7 +30,8 @@ bool rf_map_lacks_owners(const struct rf_map *map, const struct rf_regions *name
 bool rf_map_lacks_room(const struct rf_map *map, const struct rf_regions *wanted, uint32_t wanted_n,
                        const struct rf_regions *present, uint32_t present_n,
                        struct rf_shortage *ret_shortage);
-/* Why a table keeps the region from being given up, as the rest of a sentence that begins with the table. NULL: it does not. */
+/* Why a table keeps the region from being given up, as the rest of a sentence that begins with the table. NULL: it does not.
+ * A global table with most of its copies there does not: no change of it could end, and it refuses all quorums until it is changed. */
 const char *rf_map_needs_region(const struct rf_map *map, const struct rf_regions *named,
                                 uint64_t region);
 

@@ -318,3 +318,10 @@ double rf_ring_width(const struct rf_ring *ring, uint32_t position)
     return ring->n_tokens == 1 ? 1
                                : (double)(ring->tokens[position] - before) / 18446744073709551616.0;
 }
+
+bool rf_ring_has_namesake(const struct rf_ring *ring, uint32_t member)
+{
+    const struct rf_member *one = &ring->members[member];
+    return (member != 0 && strcmp(one[-1].name, one->name) == 0) ||
+           (member + 1 != ring->n_members && strcmp(one[1].name, one->name) == 0);
+}

@@ -42,6 +42,13 @@ struct rf_ring {
     uint64_t first_region; /* where the tables live that name no region */
 };
 
+/* A node that has lost its disk is in the ring twice until it has its data again: with its former id, which leaves, and its new one. */
+bool               rf_ring_has_namesake(const struct rf_ring *ring, uint32_t member);
+static inline bool rf_ring_is_former_id(const struct rf_ring *ring, uint32_t member)
+{
+    return ring->members[member].state == RF_MEMBER_LEAVING && rf_ring_has_namesake(ring, member);
+}
+
 /* Token of a key. Same on all nodes and versions (S19). */
 uint64_t rf_ring_token(uint64_t seed, struct rf_slice key);
 

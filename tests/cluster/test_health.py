@@ -4,8 +4,10 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from harness.backups import write
 from harness.cluster import Cluster, Node, attempt, each, until
 from harness.metrics import scrape
+from harness.mishaps import launch, wipe
 from harness.tables import apply
 from harness.waiting import follow, read_until
 
@@ -157,6 +159,21 @@ def test_outage(four):
         second.thaw()
     fourth.start()
     judged(third, "healthy")
+
+
+@pytest.mark.slow
+def test_a_node_that_gets_its_lost_data_counts_once():
+    with Cluster(4, {"cluster.dead_after": "4s", "repair.bandwidth": "1KiB/s"}) as cluster:
+        first, wiped = cluster.nodes[0], cluster.nodes[3]
+        write(first, "default", {f"k{i}": bytes(10000) for i in range(500)})
+        wiped.kill()
+        wipe(wiped)
+        launch(wiped)
+        found = judged(first, "degraded", ("node_rebuilding", "n4"))
+        assert (found["nodes_up"], found["nodes_total"]) == (4, 4)
+        assert [(one["name"], one["alive"]) for one in first.status()["nodes"]] == [(node.name, True) for node in cluster.nodes]
+        assert first.request("GET", "/admin/v1/nodes/n4").json()["state"] == "arriving"
+        assert re.findall(r'ringfort_member_up{member="n4"} (.)', first.request("GET", "/metrics").text) == ["1"]
 
 
 def test_a_first_start_names_its_seeds(configured):

@@ -19,7 +19,7 @@ static struct {
 static const struct rf_cli_option option_table[] = {
     {"table", "NAME", "only this table; default all", .text = &options.table},
     {"full", NULL, "compare all items, also those that were equal before", .flag = &options.full},
-    {"accept-loss", NULL, "give up items that no replica can give back",
+    {"accept-loss", NULL, "give up items that no replica can give back; deleted ones may return",
      .flag = &options.accept_loss},
     {"discard-engine", NULL,
      "give up the table's closed storage engine, and copy its items from other nodes",
@@ -75,9 +75,11 @@ static void print_rebuild(json_t *rebuild)
         }
         putchar('\n');
     }
-    if (json_object_get(rebuild, "waits_for") != NULL) {
+    if (json_object_get(rebuild, "advice") != NULL) {
+        printf("  ! %s\n", rf_cli_text(rebuild, "advice"));
+    } else if (json_object_get(rebuild, "waits_for") != NULL) {
         printf("  ! waits for %s; when its rows are gone for good: `ringfort repair start "
-               "--accept-loss`\n",
+               "--accept-loss`, which may undo deletes\n",
                rf_cli_text(rebuild, "waits_for"));
     }
 }

@@ -187,10 +187,12 @@ struct rf_rebuild_status {
     uint64_t waits_for; /* node id of a partner without which the last try could not end; 0: none */
     const char *why;    /* it could not; NULL: nothing waits */
     uint64_t    stalled_ms; /* since then all tries have failed */
-    bool        copying;    /* the rows of one loss are coming; then: */
-    uint32_t    percent;    /* of its tokens that are done */
-    uint64_t    bytes;      /* of rows that have come for it */
-    uint64_t    eta_ms;     /* until it is over; 0: not known */
+    /* Too many replicas in this region have lost rows, and another region is whole. */
+    bool     needs_other_region;
+    bool     copying; /* the rows of one loss are coming; then: */
+    uint32_t percent; /* of its tokens that are done */
+    uint64_t bytes;   /* of rows that have come for it */
+    uint64_t eta_ms;  /* until it is over; 0: not known */
 };
 struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control);
 

@@ -157,7 +157,7 @@ static const struct shape {
          "table! node! ranges!:int ranges_behind!:int equal_until_ms!:int comparisons!:int differences!:int rows_sent!:int rows_received!:int "
          "bytes_sent!:int bytes_received!:int error",
          "How equal a table is with another node."},
-        {"Rebuild", "losses!:int rebuilt!:int copying:Copying why waits_for",
+        {"Rebuild", "losses!:int rebuilt!:int copying:Copying why advice waits_for",
          "Ranges that a node has lost."},
         {"Copying", "percent!:int bytes!:int eta_seconds:int",
          "How far the rebuild of a range is."},

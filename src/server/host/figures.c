@@ -9,6 +9,7 @@
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"
 #include "server/host/engine_states.h"
+#include "server/host/region_change.h"
 #include "server/host/reload.h"
 #include "server/host/shard_host.h"
 
@@ -55,6 +56,8 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
            (stats->merges_off != 0 ? RF_ALARM_COMPACTION_OFF : 0) |
            (host->repairs.paused || host->repairs.interval_ms == 0 ? RF_ALARM_REPAIR_OFF : 0) |
            (stats->store.damages + stats->store.lost_partitions != 0 ? RF_ALARM_DAMAGED : 0) |
+           (rf_region_needs_rebuild(host) ? RF_ALARM_REGION_DAMAGED : 0) |
+           (rf_control_split(host->control) != NULL ? RF_ALARM_SPLIT : 0) |
            (keeps_tombstones(host) ? RF_ALARM_TOMBSTONES : 0) |
            (has_late_hook(server) ? RF_ALARM_HOOK_BEHIND : 0) |
            (rf_catalog_count_degraded(&server->catalog, &merging) != 0 ? RF_ALARM_PLUGIN : 0) |

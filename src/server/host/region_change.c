@@ -97,7 +97,7 @@ struct rf_slice rf_region_find_away(const struct rf_control_host *host,
     return rf_slice(NULL, 0);
 }
 
-/* The copies of a global table can come from the other regions, which is how it gets rid of a lost one. */
+/* The copies of a global table can come from the other regions, which is how it gets rid of a lost one, unless that had most of them. */
 bool rf_region_blocks_step(const struct rf_control_host *host, const struct rf_table_config *wanted,
                            char ret_why[320])
 {
@@ -107,8 +107,11 @@ bool rf_region_blocks_step(const struct rf_control_host *host, const struct rf_t
     struct rf_regions before = rf_regions_or(&present->regions, first, 1);
     struct rf_regions after = rf_regions_or(&wanted->regions, first, 1);
     struct rf_slice   away = rf_region_find_away(host, &after);
-    if (away.size == 0 && before.scope != RF_QUORUM_GLOBAL) {
+    if (away.size == 0) {
         away = rf_region_find_away(host, &before);
+        bool is_spared = before.scope == RF_QUORUM_GLOBAL && away.size != 0 &&
+                         !rf_regions_has_most_in(&before, rf_region_id(away));
+        away.size = is_spared ? 0 : away.size;
     }
     if (away.size != 0) {
         snprintf(
@@ -126,7 +129,7 @@ static bool is_down(void *control, uint64_t node)
 }
 
 /* The map is asked first: nobody should be told to drop a table for a region that still answers. */
-enum rf_rc rf_region_may_go(struct rf_control_host *host, const char *name, char ret_why[320])
+enum rf_rc rf_region_may_go(const struct rf_control_host *host, const char *name, char ret_why[320])
 {
     const struct rf_map          *map = rf_control_map(host->control);
     const struct rf_server_table *table = NULL;
@@ -151,4 +154,40 @@ enum rf_rc rf_region_may_go(struct rf_control_host *host, const char *name, char
         }
     }
     return RF_OK;
+}
+
+bool rf_region_is_vital(const struct rf_table_config *table, char ret_why[320])
+{
+    const struct rf_regions *regions = &table->regions;
+    uint32_t                 all = 0, most = 0;
+    for (uint32_t r = 0; r < regions->n; r++) {
+        all += regions->copies[r];
+        most = regions->copies[r] > regions->copies[most] ? r : most;
+    }
+    if (regions->n < 2 || regions->scope != RF_QUORUM_GLOBAL || 2u * regions->copies[most] < all) {
+        return false;
+    }
+    snprintf(
+        ret_why, 320,
+        "%s has %u of the %u copies of the global table '%s', so without it the table stops%s. Spread the copies over three regions, "
+        "with fewer than half in each",
+        table->region_names[most], regions->copies[most], all, table->table,
+        rf_regions_has_most_in(regions, regions->ids[most]) ? ", and may lose writes" : "");
+    return true;
+}
+
+bool rf_region_needs_rebuild(const struct rf_control_host *host)
+{
+    struct rf_reports *reports = &host->base.server->control->reports;
+    uint64_t           own = rf_rack_region_id(host->base.server->config.node.place);
+    bool               needs = rf_control_rebuild(host->control).needs_other_region;
+    for (uint32_t i = 0; needs && i < rf_control_n_members(host->control); i++) {
+        const struct rf_member *member = rf_control_member(host->control, i);
+        struct rf_figures       figures;
+        if (rf_rack_region_id(member->rack) != own && rf_control_alive(host->control, i)) {
+            needs = rf_reports_find(reports, member, &figures) &&
+                    (figures.of[RF_FIGURE_ALARMS] & RF_ALARM_DAMAGED) == 0;
+        }
+    }
+    return needs;
 }

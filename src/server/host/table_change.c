@@ -240,6 +240,9 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
         ret_command->entry = (struct rf_map_entry){0};
         rc = RF_CONFLICT;
     }
+    if (rc == RF_OK && change->notice[0] == 0) {
+        (void)rf_region_is_vital(&def->config, change->notice);
+    }
     if (rc == RF_OK && change->round == 0 &&
         (rf_control_map(host->control)->features & RF_FEATURE_CHECKS) != 0 &&
         rf_table_changes_plugins(catalog, def)) {

@@ -62,6 +62,22 @@ bool rf_topology_lacks_owners(const struct rf_control_host *host, char ret_why[3
 
 #define STUCK_TIMES 3u /* cluster.dead_after */
 
+/* Does giving the region up lead nowhere? A global table must first change, and that needs every owner outside the region. */
+static bool is_dead_end(const struct rf_control_host *host, struct rf_slice away)
+{
+    const struct rf_map *map = rf_control_map(host->control);
+    char                 name[RF_NAME_MAX + 1], why[320];
+    bool                 lacks_other = false;
+    for (uint32_t i = 0; i < map->n && !lacks_other; i++) {
+        const struct rf_map_member *member = &map->members[i];
+        lacks_other = rf_state_owns(member->state, 0) &&
+                      !rf_slice_eq(rf_rack_region(member->rack), away) &&
+                      !rf_control_has_alive(host->control, member->node);
+    }
+    snprintf(name, sizeof(name), "%.*s", (int)away.size, (const char *)away.data);
+    return lacks_other && rf_region_may_go(host, name, why) != RF_OK;
+}
+
 /* Does the step wait for a node that is down right now? */
 static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
 {
@@ -79,7 +95,7 @@ static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
             return true;
         }
         struct rf_slice away = move.blocked ? rf_region_find_away(host, NULL) : rf_slice(NULL, 0);
-        if (away.size != 0) {
+        if (away.size != 0 && !is_dead_end(host, away)) {
             snprintf(
                 ret_why, 320,
                 "%s cannot copy all data while the region %.*s is unreachable: wait, or drop the "
@@ -93,7 +109,7 @@ static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
             snprintf(ret_why, 320,
                      "%s cannot copy all data, because too many nodes that have it are down (%s): "
                      "start them. If they are lost for ever, ask %s for `ringfort repair start "
-                     "--accept-loss`",
+                     "--accept-loss`, which may undo deletes",
                      name, move.why, name);
             return true;
         }

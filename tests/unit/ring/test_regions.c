@@ -188,6 +188,9 @@ static void tables_keep_a_region_from_being_given_up(void **state)
     assert_non_null(strstr(rf_map_needs_region(&map, &global, id_of("us")), "is global"));
     assert_non_null(strstr(rf_map_needs_region(&map, &none, 0), "no other region"));
     assert_null(rf_map_needs_region(&map, &local, id_of("us")));
+    global.copies[rf_regions_find(&global, 0)] = 2; /* no change of it could end without us */
+    assert_null(rf_map_needs_region(&map, &global, id_of("us")));
+    assert_non_null(strstr(rf_map_needs_region(&map, &global, 0), "is global"));
     assert_null(rf_map_needs_region(&map, &global, id_of("site")));
     assert_null(rf_map_give_up(&map, id_of("us"), is_down, &(uint32_t){US}));
     assert_non_null(strstr(rf_map_needs_region(&map, &local, 0), "no other region"));

@@ -152,7 +152,7 @@ static bool is_accepted(const struct rf_control *control, const struct rf_copy *
 
 static const char lost_records[] =
     "it has lost idempotency keys. Wait five minutes, or run `ringfort "
-    "repair start --accept-loss`";
+    "repair start --accept-loss`, which may undo deletes";
 
 /* The partner has given all that it has of the chunk, or could not. */
 static void talked(struct rf_control *control, struct rf_compare *talk, const char *why)
@@ -325,10 +325,10 @@ static uint64_t partner_at(const struct rf_copy *copy, uint32_t turn)
     return rf_sources_at(&copy->sources, turn);
 }
 
-/* Enough partners have given their rows. */
+/* Enough partners have given their rows. A region that was left out may have a row that the others lack, so none is replaced then. */
 static void judge_own(struct rf_control *control, struct rf_copy *copy)
 {
-    if (!rf_witness_trusts(control) || copy->gave == 0) {
+    if (!rf_witness_trusts(control) || copy->gave == 0 || copy->sources.is_partial) {
         end_chunk(control, copy);
         return;
     }
@@ -570,8 +570,10 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
             rf_span_encode(&copy->group, span);
         }
     }
+    bool skips = copy->work.of_volatile && !copy->work.moves;
     rf_sources_init(&copy->sources, control->view, table, &chosen,
-                    (struct rf_sources_for){copy->work.owns, copy->work.moves, copy->work.records});
+                    (struct rf_sources_for){copy->work.owns, copy->work.moves, copy->work.records,
+                                            skips ? &control->members : NULL});
     copy->share = copy->work.share;
     return true;
 }

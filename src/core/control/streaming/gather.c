@@ -9,7 +9,7 @@
 
 static const char is_down[] =
     "this node was restored or has lost the only copy, and any member may have rows for it. Start the member "
-    "that is down; if it is lost for good, run `ringfort repair start --accept-loss`";
+    "that is down; if it is lost for good, run `ringfort repair start --accept-loss`, which may undo deletes";
 
 static struct rf_gathering *self_of(struct rf_control *control)
 {

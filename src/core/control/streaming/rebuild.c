@@ -17,7 +17,7 @@
 static const char doubtful[] =
     "the restored snapshots were taken before and after a change of owners, and some rows may be in "
     "none of them. Restore all nodes from snapshots that were taken together, or give those rows up "
-    "with `ringfort repair start --accept-loss`";
+    "with `ringfort repair start --accept-loss`, which may undo deletes";
 
 /* ---- Beginning and ending ------------------------------------------------------------------ */
 
@@ -61,12 +61,17 @@ static bool clip(const struct rf_rebuild *rebuild, const struct rf_range *range,
     return ret_span->first <= ret_span->last;
 }
 
-/* An arriving owner has no marks that it could forget. */
-static void add_partners(struct rf_buf *partners, const struct rf_range *range)
+/* Those that must forget their marks. An arriving owner has none. */
+static void add_partners(struct rf_control *control, const struct rf_range *range)
 {
+    const struct rf_loss *loss = &control->rebuild.now.loss;
+    struct rf_buf        *partners = &control->rebuild.partners;
     for (uint32_t i = 0; i < range->n_partners; i++) {
         uint64_t partner = range->partners[i];
-        bool     known = (partner & RF_PARTNER_ARRIVING) != 0;
+        bool     known =
+            (partner & RF_PARTNER_ARRIVING) != 0 ||
+            (loss->of_volatile && rf_sources_can_skip(&control->members, control->view,
+                                                      table_of(control, loss->table), partner));
         for (size_t at = 0; at < partners->size; at += 8) {
             known = known || rf_load_le(partners->data + at, 8) == partner;
         }
@@ -159,6 +164,10 @@ static bool must_gather(const struct rf_control *control)
 static void copied(struct rf_control *control, struct rf_copy *copy, const char *why)
 {
     if (why != NULL) {
+        control->rebuild.losses[control->rebuild.turn].needs_other_region =
+            copy->waits_for != 0 && !copy->again &&
+            rf_members_can_answer(&control->members, copy->waits_for) &&
+            rf_sources_have_whole_region(&copy->sources);
         give_up(control, copy->waits_for, why);
     } else if (copy->work.owns && control->rebuild.arriving.size != 0) {
         struct rf_copy_work work = copy->work;
@@ -297,7 +306,7 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
             bool is_new = range.n_partners == 1 && range.partners[0] == RF_PARTNER_ARRIVING;
             owns = owns || !is_new;
             arrives = arrives || is_new;
-            add_partners(&rebuild->partners, &range);
+            add_partners(control, &range);
             rebuild->width += ((span.last - span.first) >> 20) / control->config.n_partitions;
         }
     }
@@ -363,6 +372,7 @@ static void take_losses(struct rf_control *control, struct rf_slice found)
         uint64_t settle_us = list[i].loss.max_hlc == RF_LOSS_RESTORED ? 0 : SETTLE_US;
         list[i].ready_us = known == NULL ? control->now.mono_us + settle_us : known->ready_us;
         list[i].doubtful = known != NULL && known->doubtful;
+        list[i].needs_other_region = known != NULL && known->needs_other_region;
         list[i].accepted = known != NULL && known->accepted;
     }
     rf_mem_free(rebuild->losses);
@@ -519,6 +529,10 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control)
                                        .replaced = copy->forgotten.n_replaced,
                                        .copying =
                                            copy->busy && (copy->bytes != 0 || copy->copied != 0)};
+    for (uint32_t i = 0; i < rebuild->n_losses; i++) {
+        status.needs_other_region =
+            status.needs_other_region || rebuild->losses[i].needs_other_region;
+    }
     if (!status.copying) { /* else the reason of an earlier try is over */
         status.waits_for = rebuild->waits_for;
         status.why = rebuild->why;

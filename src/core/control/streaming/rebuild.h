@@ -11,6 +11,8 @@ struct rf_lost_part {
         ready_us; /* not before: what was under way when it was found may have to arrive at the partners */
     bool accepted; /* an operator accepts that rows may be lost for good */
     bool doubtful; /* its rows are gathered, but some may have been in no snapshot */
+    /* Too many partners in this region have lost rows as well, and another region is whole. */
+    bool needs_other_region;
 };
 
 struct rf_rebuild {

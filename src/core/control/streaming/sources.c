@@ -21,9 +21,29 @@ static uint8_t count_needed(const struct rf_table *table, uint32_t set, uint32_t
     if (rf_regions_are_apart(&table->side[0].regions) && set < table->side[0].regions.n) {
         quorum = table->side[0].regions.copies[set] / 2u + 1;
     }
-    uint32_t needed = rf_meeting(owners, work.records ? owners / 2 + 1 : quorum);
+    /* When a global table has lost most of its copies with a region, any one of the others may have the last of a write. */
+    bool is_remnant = table->side[0].regions.n != 0 &&
+                      table->side[0].regions.scope == RF_QUORUM_GLOBAL && owners < quorum;
+    uint32_t needed = rf_meeting(owners, is_remnant ? 1 : work.records ? owners / 2 + 1 : quorum);
     needed -= work.moves && work.owns; /* the node itself has lost nothing */
     return (uint8_t)(needed < n_partners ? needed : n_partners);
+}
+
+static uint64_t region_of(const struct rf_ring *ring, uint64_t node)
+{
+    uint16_t member = rf_ring_by_node(ring, node);
+    return member == RF_NO_MEMBER ? ring->own_region : ring->regions[member];
+}
+
+bool rf_sources_can_skip(struct rf_members *members, const struct rf_view *view,
+                         const struct rf_table *table, uint64_t partner)
+{
+    const struct rf_side *side = &table->side[0];
+    uint32_t              own = rf_regions_find(&side->regions, view->ring->own_region);
+    return rf_regions_are_apart(&side->regions) && own != side->regions.n &&
+           side->all.in_region[own] > 1 &&
+           region_of(view->ring, partner) != view->ring->own_region &&
+           !rf_members_is_reachable(members, partner);
 }
 
 void rf_sources_init(struct rf_sources *sources, const struct rf_view *view,
@@ -35,9 +55,11 @@ void rf_sources_init(struct rf_sources *sources, const struct rf_view *view,
     *sources = (struct rf_sources){0};
     for (uint32_t far = 0; far < 2; far++) {
         for (uint32_t i = 0; i < range->n_partners; i++) {
-            uint16_t member = rf_ring_by_node(ring, range->partners[i]);
-            uint64_t region = member == RF_NO_MEMBER ? ring->own_region : ring->regions[member];
-            if ((region != ring->own_region) == far) {
+            uint64_t region = region_of(ring, range->partners[i]);
+            if (work.skips_among != NULL &&
+                rf_sources_can_skip(work.skips_among, view, table, range->partners[i])) {
+                sources->is_partial = true;
+            } else if ((region != ring->own_region) == far) {
                 sources->nodes[sources->n] = range->partners[i];
                 in_set[sources->sets[sources->n++] = set_of(table, region)]++;
             }
@@ -62,6 +84,7 @@ void rf_sources_begin(struct rf_sources *sources, struct rf_members *members, ui
         }
     }
     sources->sender = n_live == 0 ? 0 : live[turn % n_live];
+    sources->n_far_given = 0;
     memcpy(sources->lacking, sources->needed, sizeof(sources->lacking));
 }
 
@@ -95,7 +118,9 @@ bool rf_sources_want(const struct rf_sources *sources, uint64_t node)
 void rf_sources_note_given(struct rf_sources *sources, uint64_t node)
 {
     if (rf_sources_want(sources, node)) {
-        sources->lacking[sources->sets[find(sources, node)]]--;
+        uint32_t at = find(sources, node);
+        sources->lacking[sources->sets[at]]--;
+        sources->n_far_given = (uint8_t)(sources->n_far_given + (at >= sources->n_near));
     }
 }
 
@@ -106,4 +131,17 @@ uint32_t rf_sources_lacking(const struct rf_sources *sources)
         n += sources->lacking[set];
     }
     return n;
+}
+
+/* The partners of a global table are one set, so there all that are far must have given. */
+bool rf_sources_have_whole_region(const struct rf_sources *sources)
+{
+    uint8_t own = sources->sets[0];
+    bool    has_whole = false;
+    for (uint32_t i = sources->n_near; i < sources->n; i++) {
+        has_whole = has_whole ||
+                    (sources->sets[i] == own ? sources->n_far_given == sources->n - sources->n_near
+                                             : sources->lacking[sources->sets[i]] == 0);
+    }
+    return has_whole && sources->lacking[own] != 0;
 }

@@ -61,12 +61,15 @@ static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m
     rf_json_close(body, "}");
 }
 
-static void put_nodes(struct rf_buf *body, struct rf_shard_host *host, bool figures)
+/* @param for_ring the ring names members by their places, so it has former ids too */
+static void put_nodes(struct rf_buf *body, struct rf_shard_host *host, bool for_ring)
 {
     const struct rf_view *view = rf_shard_view(host->shard);
     rf_json_open(body, "nodes", "[");
     for (uint16_t m = 0; view != NULL && m < view->ring->n_members; m++) {
-        put_node(body, host, m, figures);
+        if (for_ring || !rf_ring_is_former_id(view->ring, m)) {
+            put_node(body, host, m, !for_ring);
+        }
     }
     rf_json_close(body, "]");
 }
@@ -75,7 +78,7 @@ void rf_api_node_list(struct rf_exchange *exchange)
 {
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
-    put_nodes(&body, exchange->host, true);
+    put_nodes(&body, exchange->host, false);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }
@@ -85,7 +88,8 @@ void rf_api_node_get(struct rf_exchange *exchange)
     const struct rf_view *view = rf_shard_view(exchange->host->shard);
     struct rf_buf         body = {0};
     for (uint16_t m = 0; view != NULL && m < view->ring->n_members; m++) {
-        if (rf_slice_is(exchange->captured[0], view->ring->members[m].name)) {
+        if (rf_slice_is(exchange->captured[0], view->ring->members[m].name) &&
+            !rf_ring_is_former_id(view->ring, m)) {
             put_node(&body, exchange->host, m, true);
             rf_exchange_json(exchange, 200, &body);
             return;
@@ -243,7 +247,7 @@ static void answer_status(struct rf_exchange *exchange)
     put_clock(&body, server);
     put_certificate(&body, server);
     rf_json_text(&body, "compaction", host->background.merges_off ? "off" : "on");
-    put_nodes(&body, host, true);
+    put_nodes(&body, host, false);
     put_tables(&body, host);
     rf_api_put_plugins(&body, server);
     rf_api_put_plugin_versions(&body, host);
@@ -351,7 +355,7 @@ void rf_api_ring(struct rf_exchange *exchange)
     rf_json_hex(&body, "hash_seed", view->ring->seed);
     rf_json_text(&body, "hash", "xxh3-64");
     rf_json_text(&body, "region", exchange->host->base.server->config.node.region);
-    put_nodes(&body, exchange->host, false);
+    put_nodes(&body, exchange->host, true);
     put_tokens(&body, view->ring);
     if (table != NULL) {
         put_replicas(&body, view->ring, table);

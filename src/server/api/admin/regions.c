@@ -7,6 +7,7 @@
 #include "ring/map_voters.h"
 #include "server/api/admin/admin.h"
 #include "server/host/control_host.h"
+#include "server/host/region_change.h"
 
 #define TABLES_NAMED 5u /* in a warning */
 
@@ -133,7 +134,7 @@ static struct regions count_regions(const struct rf_control *control, struct rf_
         const struct rf_map_member *member = &map->members[i];
         bool           owns = rf_state_owns(member->state, 0) || rf_state_owns(member->state, 1);
         struct region *region = owns || i == 0 ? find_region(buf, member) : NULL;
-        if (region == NULL || !owns) {
+        if (region == NULL || !owns || rf_map_is_gone(map, member->node)) {
             continue;
         }
         region->nodes++;
@@ -211,6 +212,20 @@ static void warn_of_tables(struct rf_buf *body, const struct rf_control_host *ho
     put_warning(body, &text);
 }
 
+static void warn_of_global_tables(struct rf_buf *body, const struct rf_catalog *catalog)
+{
+    const struct rf_server_table *table = NULL;
+    char                          why[320];
+    for (uint32_t at = 0, n = 0;
+         n < TABLES_NAMED && (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
+        if (rf_region_is_vital(&table->config, why)) {
+            rf_json_item(body, "");
+            rf_json_string(body, rf_slice_str(why));
+            n++;
+        }
+    }
+}
+
 static void put_region(struct rf_buf *body, struct rf_control_host *host,
                        const struct regions *regions, const struct region *region)
 {
@@ -242,6 +257,7 @@ void rf_api_put_regions(struct rf_buf *body, struct rf_control_host *host)
             warn_of_voters(body, rf_control_map(host->control), &regions.list[i], regions.voters);
             warn_of_tables(body, host, regions.list[i].id);
         }
+        warn_of_global_tables(body, &host->base.server->catalog);
         rf_json_close(body, "]");
     }
     body->failed = body->failed || buf.failed;

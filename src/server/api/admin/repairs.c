@@ -11,6 +11,7 @@
 #include "server/api/admin/topology_json.h"
 #include "server/api/table_lookup.h"
 #include "server/host/control_host.h"
+#include "server/host/region_change.h"
 #include "server/host/engine_states.h"
 
 #define PATH "/admin/v1/repairs"
@@ -147,6 +148,12 @@ static void put_rebuild(struct rf_buf *body, const struct rf_control_host *host)
     }
     if (rebuild.why != NULL) {
         rf_json_text(body, "why", rebuild.why);
+    }
+    if (rf_region_needs_rebuild(host)) {
+        const char *region = host->base.server->config.node.region;
+        char        advice[sizeof(RF_REBUILD_REGION("")) + RF_NAME_MAX + RF_NAME_MAX];
+        snprintf(advice, sizeof(advice), RF_REBUILD_REGION("%s"), region, region);
+        rf_json_text(body, "advice", advice);
     }
     if (rebuild.waits_for != 0) {
         rf_json_text(body, "waits_for", rf_control_host_name(host, rebuild.waits_for));

@@ -7,6 +7,7 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/availability.h"
 #include "server/host/control_host.h"
+#include "server/host/region_change.h"
 
 #define NAMED_MAX 5u /* nodes or tables in a sentence */
 
@@ -19,13 +20,20 @@
 #define AWAY                                                                                       \
     (UINT64_C(1) << 37) /* it is down with its whole region, which is one problem for all of them */
 #define UNREACHABLE (UINT64_C(1) << 38) /* from this node; others still hear it */
+#define REBUILDING (UINT64_C(1) << 39)  /* it has lost its disk, and is back under a new id */
 #define MISSING (DOWN | AWAY | UNREACHABLE)
 
-/* The worst first. In `advice`, commands stand between backticks, and @ stands for the first of the nodes. */
+/* The worst first. In `advice`, commands stand between backticks, @ stands for the first of the nodes, and # for its region. */
 static const struct trouble {
     uint64_t    bit;
     const char *code, *of_one, *of_many, *advice;
 } troubles[] = {
+    {RF_ALARM_SPLIT, "cluster_split",
+     "sees that the cluster is split: another side went on without this one",
+     "see that the cluster is split: another side went on without this one",
+     "Both sides acknowledge writes that the other lacks. Choose the side to keep, and send all clients there. First save the other side's "
+     "tables with `ringfort export`, and `ringfort import` what you need. Only then stop that side's nodes, start them with empty data "
+     "directories and a node of this side as a seed, and join them. The log of @ names one of them (`cluster_split`)."},
     {RF_ALARM_CUT_OFF, "test_cut_off", "is cut off from other regions for a drill",
      "are cut off from other regions for a drill",
      "To end the drill, remove `cluster.test_cut_off` from the settings of @, and run `ringfort config reload` there."},
@@ -45,6 +53,11 @@ static const struct trouble {
      "No majority says which time is right, and a lock may have two holders. Check NTP on @."},
     {RF_ALARM_CLOCK, "clock_off", "has a wrong clock", "have wrong clocks",
      "@ refuses writes until its clock agrees with those of the others."},
+    {RF_ALARM_REGION_DAMAGED, "region_damaged", "has lost data, as have too many nodes beside it",
+     "have lost data together", RF_REBUILD_REGION("#")},
+    {REBUILDING, "node_rebuilding", "gets the data of its lost disk again",
+     "get the data of their lost disks again",
+     "`ringfort cluster status` shows how far @ is. Wait until that is done before you stop another node."},
     {RF_ALARM_DAMAGED, "data_damaged", "has lost data", "have lost data",
      "@ copies the rows from the other replicas. If this lasts, see `ringfort repair status` there."},
     {RF_ALARM_ENGINE_CLOSED, "engine_closed", "cannot use the storage engine",
@@ -118,6 +131,13 @@ struct verdict {
 
 /* ---- Judging ------------------------------------------------------------------------------ */
 
+/* Not a member that has left, nor the former id of one that is still there. */
+static bool is_node(const struct verdict *verdict, uint32_t m)
+{
+    const struct rf_ring *ring = verdict->view->ring;
+    return ring->members[m].state != RF_MEMBER_LEFT && !rf_ring_is_former_id(ring, m);
+}
+
 static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *host,
                               const struct rf_member *member, uint16_t m)
 {
@@ -132,6 +152,7 @@ static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *hos
         rf_buf_append(&verdict->table_alarms, &alarm, sizeof(alarm));
     }
     return (figures.of[RF_FIGURE_ALARMS] & UINT32_MAX) |
+           (rf_ring_has_namesake(verdict->view->ring, m) ? REBUILDING : 0) |
            (rf_shard_circuit_open(host->shard, m) ? SILENT : 0) |
            (storage == RF_STORAGE_FULL ? FULL : 0) |
            (storage == RF_STORAGE_READ_ONLY ? READ_ONLY : 0) |
@@ -154,7 +175,7 @@ static bool is_away(const struct verdict *verdict, uint64_t region)
     const struct rf_ring *ring = verdict->view->ring;
     bool                  has_owner = false;
     for (uint32_t m = 0; m < verdict->n_members; m++) {
-        if (ring->regions[m] == region && ring->members[m].state != RF_MEMBER_LEFT) {
+        if (ring->regions[m] == region && is_node(verdict, m)) {
             if ((verdict->troubles[m] & MISSING) == 0) {
                 return false;
             }
@@ -180,7 +201,7 @@ static void judge_members(struct verdict *verdict, struct rf_shard_host *host, u
 {
     for (uint32_t m = 0; m < verdict->n_members; m++) {
         const struct rf_member *member = &verdict->view->ring->members[m];
-        if (member->state == RF_MEMBER_LEFT) {
+        if (!is_node(verdict, m)) {
             continue;
         }
         uint64_t found = verdict->troubles[m] = find_troubles(verdict, host, member, (uint16_t)m);
@@ -435,9 +456,12 @@ static void put_common_region(struct problem *problem, const struct verdict *ver
 static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
                         const struct trouble *trouble)
 {
-    struct problem problem = {.code = trouble->code};
+    struct problem  problem = {.code = trouble->code, .critical = trouble->bit == RF_ALARM_SPLIT};
+    struct rf_slice region = rf_slice(NULL, 0);
     for (uint32_t m = 0; m < verdict->n_members; m++) {
         if ((verdict->troubles[m] & trouble->bit) != 0) {
+            region = problem.nodes.n == 0 ? rf_rack_region(verdict->view->ring->members[m].rack)
+                                          : region;
             add_name(&problem.nodes, verdict->view->ring->members[m].name);
         }
     }
@@ -451,11 +475,15 @@ static void put_trouble(struct rf_buf *body, const struct verdict *verdict,
     for (const char *at = trouble->advice; *at != 0; at++) {
         if (*at == '@') {
             rf_buf_append_str(&problem.advice, problem.nodes.first[0]);
+        } else if (*at == '#') {
+            rf_buf_append_slice(&problem.advice, region);
         } else {
             rf_buf_append(&problem.advice, at, 1);
         }
     }
-    rf_buf_append_str(&problem.advice, problem.nodes.n == 1 ? "" : " Likewise for the others.");
+    bool is_for_all = (trouble->bit & (RF_ALARM_SPLIT | RF_ALARM_REGION_DAMAGED)) != 0;
+    rf_buf_append_str(&problem.advice,
+                      problem.nodes.n == 1 || is_for_all ? "" : " Likewise for the others.");
     put_problem(body, &problem);
 }
 
@@ -525,7 +553,7 @@ static void put_short(struct rf_buf *body, const struct verdict *verdict)
     rf_buf_append_str(
         &problem.advice,
         "Compare the copies in `ringfort status` with the regions in `ringfort cluster "
-        "status`. Let nodes join there, or change the table's regions.");
+        "status`. Let nodes join there, or change the table's regions with `ringfort table apply`.");
     put_problem(body, &problem);
 }
 
@@ -654,7 +682,7 @@ void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
     rf_api_metric_family(body, "ringfort_member_up", "1 when this node believes the member alive.");
     for (uint32_t m = 0; m < verdict.n_members; m++) {
         const struct rf_member *member = &verdict.view->ring->members[m];
-        if (member->state != RF_MEMBER_LEFT) {
+        if (is_node(&verdict, m)) {
             rf_buf_printf(body, "ringfort_member_up{member=\"%s\"} %d\n", member->name,
                           (verdict.troubles[m] & MISSING) == 0);
         }
