@@ -1,7 +1,8 @@
 """A careless operator: random sequences of the documented procedures, with the usual mistakes.
 
 After each one, a strong read of an acknowledged item that is still on a member's disk never gets a 404. It gets the item, or an error;
-then the operator does what the nodes advise, until all items are served. Deleted items stay away unless a loss was accepted."""
+then the operator does what the nodes advise, until all items are served. Deleted items stay away, unless the advice has warned of their
+return. No node calls the cluster healthy while its requests keep failing."""
 import contextlib
 import random
 import re
@@ -18,6 +19,7 @@ from harness.site_of_nodes import FILES, Site, definition, value_of
 ENGINES = ("lsm", "lmdb", "memory")  # each has a table of its name, with a conflict plugin and key groups by chance
 CONFLICTS = ("lww", "siblings", "json-merge", "crdt, options: {type: map}")
 SETTLE_S = 150
+UNNOTICED_S = 12  # for so long requests may fail while `health` finds nothing: four times cluster.dead_after
 CALL_S = 4  # ten rounds of gossip
 MACHINES_MAX = 7
 
@@ -30,7 +32,7 @@ class Operator:
         self.founders, self.machines_max = self.rng.choice((1, 2, 3, 3, 3, 4)), MACHINES_MAX
         self.site = Site(seeds=range(self.rng.choice((1, self.founders))), has_secret=self.rng.random() < 0.5,
                          first_programs=old if old and self.rng.random() < 0.25 else BIN, racks=(3, MACHINES_MAX)[seed % 2])
-        self.remedies = Remedies(self.site, self.note, self.forget_disk, self.accept_loss)
+        self.remedies = Remedies(self.site, self.note, self.forget_disk, self.accept_loss, self.rebuild_region)
         self.backups = Backups(self, seed)
         self.items, self.deleted, self.written = set(), set(), 0
         self.tables = [*FILES, "pairs"]
@@ -44,6 +46,7 @@ class Operator:
         self.in_doubt = set()  # first folders of later snapshots: they may bring back a node that keeps every row
         self.asked = 0  # when the last read began
         self.early_snapshots = set()  # machines that took one while they owned nothing
+        self.unnoticed = {}  # by machine: since when its requests have failed while it called the cluster healthy
         self.cluster_id, self.refusal = None, None  # the last answer that was not final
 
     def note(self, text):
@@ -62,7 +65,11 @@ class Operator:
         """For five minutes after its mishap, a node has no idempotency keys for a new owner."""
         others = re.sub(r"(\w+): it has lost idempotency keys[^`]*`[^`]*`", lambda one: "" if one[1] in self.harmed else one[0], advice)
         assert self.disks is not None or "--accept-loss" not in others, f"no disk was harmed, but a node wants a loss accepted\n{self.remedies.report()}"
-        self.forget_deletes()
+        if "may undo deletes" in advice:
+            self.forget_deletes()
+
+    def rebuild_region(self, region):
+        raise AssertionError(f"a node wants the only region, {region}, built again")
 
     def any_node(self):
         return self.rng.choice(self.site.running())
@@ -114,6 +121,18 @@ class Operator:
             assert "`ringfort" in body["detail"] or "try again" in body["detail"], f"no remedy in {body}"
         return status in (200, 300, 404)
 
+    def check_health(self, node):
+        """Reads and deletes a key of each table. True: a request has failed, and `health` on the node says that something is wrong."""
+        probes = [{"op": "get", "key": "probe"}, {"op": "delete", "key": "probe"}]
+        failed = [result for table in self.tables for result in self.batch(node, table, probes) if result["status"] >= 500]
+        verdict = node.json("/admin/v1/health").get("verdict")
+        if failed and verdict == "healthy":
+            since = self.unnoticed.setdefault(node, time.monotonic())
+            assert time.monotonic() - since < UNNOTICED_S, f"{node.name} calls the cluster healthy, and keeps answering {failed[0]}"
+            return False
+        self.unnoticed.pop(node, None)
+        return bool(failed)
+
     def read_all(self, node):
         """True: all answers are final. A node that has founded a second cluster must stop by itself, which `settle` waits for."""
         if node.json("/admin/v1/status").get("cluster_id") != self.cluster_id:
@@ -128,11 +147,13 @@ class Operator:
 
     def settle(self):
         def is_settled():
-            served = self.read_all(random.choice(self.site.running()))
+            asked = random.choice(self.site.running())
+            self.check_health(asked)
+            served = self.read_all(asked)
             time.sleep(0.3)
             return self.remedies.look() and served and all(self.read_all(node) for node in self.site.running())
 
-        self.refusal = None
+        self.refusal, self.unnoticed = None, {}
         until(is_settled, lambda: f"all items are served. Last refusal: {self.refusal}\n{self.remedies.report()}", seconds=SETTLE_S)
         self.disks, self.has_crashed = None, False
 
@@ -284,13 +305,13 @@ class Operator:
                 until(lambda: all(readiness(one) or one.process.poll() is not None for one in self.site.running()), "the others run")
             node.start()
 
-    def blackout(self):
-        """Deletes are purged, and all nodes crash. One returns from a snapshot that has the deleted items."""
+    def return_from_snapshots(self, victims, crashed):
+        """Deletes are purged, and nodes crash. The victims among them return from snapshots that have the deleted items."""
         running, owners = self.site.running(), self.owners()
-        victim = self.rng.choice(owners)
-        self.snapshots.pop(victim, None)
-        self.snapshot([victim])
-        if len(owners) < 3 or victim not in self.snapshots:
+        for victim in victims:
+            self.snapshots.pop(victim, None)
+        self.snapshot(victims)
+        if len(owners) < 3 or not self.snapshots.keys() >= set(victims):
             return
         self.write()
 
@@ -300,12 +321,16 @@ class Operator:
             return node.json("/admin/v1/tables/default/stats").get("file_tombstones") == 0 or time.sleep(1)
         for node in owners:
             until(lambda node=node: has_purged(node), f"{node.name} has purged the deletes", SETTLE_S)
-        self.note("all crash")
+        self.note(f"{[node.name for node in crashed]} crash")
         self.rolled_back, self.has_crashed = {}, True
-        each(lambda node: node.end(), running)
-        self.break_node(victim, "restore", whole=False)
+        each(lambda node: node.end(), crashed)
+        for victim in victims:
+            self.break_node(victim, "restore", whole=False)
         self.disks = {node: node.stored() for node in running}
-        each(lambda node: node.start(), running)
+        each(lambda node: node.start(), crashed)
+
+    def blackout(self):
+        self.return_from_snapshots([self.rng.choice(self.owners())], self.site.running())
 
     # ---- A sequence
 
@@ -338,6 +363,9 @@ class Operator:
     def procedures(self):
         return self.join, self.join, self.replace, self.leave, self.change_copies, self.restart, self.snapshot, self.mishap, self.blackout
 
+    def harmful(self):
+        return self.mishap, self.blackout
+
     def restorable(self):
         return self.tables
 
@@ -345,7 +373,7 @@ class Operator:
         try:
             self.found()
             for procedure in [*self.rng.choices(self.procedures(), k=steps - 1), self.mishap]:
-                harms = procedure in (self.mishap, self.blackout)
+                harms = procedure in self.harmful()
                 if harms:  # a backup beside it could promise nothing
                     with self.backups.beside():
                         pass

@@ -23,7 +23,10 @@ class RegionalOperator(Operator):
         self.lines = {**self.site.files, "pairs": "replication: {n: 2}"}
 
     def procedures(self):
-        return (*super().procedures(), self.cut, self.cut, self.give_up, self.give_up, self.change_copies)
+        return (*super().procedures(), self.cut, self.cut, self.give_up, self.give_up, self.change_copies, self.old_images, self.old_images)
+
+    def harmful(self):
+        return (*super().harmful(), self.old_images)
 
     def judge(self, node, item, result):
         is_stale = result["status"] == 404 and item in self.items and not self.may_be_lost(item) or result["status"] == 200 and item in self.deleted
@@ -66,24 +69,42 @@ class RegionalOperator(Operator):
             self.items |= {item} if put["status"] == 201 else set()
             self.deleted |= {gone} if delete["status"] == 200 else set()
         until(lambda: any(attempt(node.metric, "ringfort_tombstones_blocked", may_lack=True) for node in nodes), "the deletes are old")
+        far = self.rng.choice([node for node in self.owners() if node.region == "us"])
+        until(lambda: self.check_health(far), f"{far.name} misses the home of a table, and says so")
         each(lambda node: (node.command("flush"), node.command("compaction", "start")), nodes)
         each(lambda node: node.cut_off(False), nodes)
+
+    def old_images(self):
+        us = [node for node in self.owners() if node.region == "us"]
+        self.return_from_snapshots(us, us)
 
     def give_up(self):
         """The operator does what each refusal says, and then switches the old nodes on again. All items had reached `main`."""
         self.settle()
         now, asked = time.time(), next(node for node in self.owners() if node.region == "main")
-        kept, lost = ([node for node in self.site.running() if node.region == region] for region in self.site.regions)
         for table in [table for table, lines in self.lines.items() if "{'us': 3}" in lines]:
             until(lambda table=table: self.define(table, spread("us", 2), asked), "the table is in both regions")
-        until(lambda: all(one["seconds"] and time.time() - one["seconds"] > now + 1 for one in asked.json("/admin/v1/plan")["regions"][0]["lags"])
-              and asked.json("/admin/v1/plan")["state"] == "idle", "main has all that us has")
+
+        def has_all():
+            plan = asked.json("/admin/v1/plan")
+            lags = next(one["lags"] for one in plan["regions"] if one["name"] == "main")
+            return plan["state"] == "idle" and all(one["seconds"] and time.time() - one["seconds"] > now + 1 for one in lags)
+        until(has_all, "main has all that us has")
         assert "answers" in asked.command("cluster", "remove", "--region", "us")[1]
-        self.note("give up us")
+        self.rebuild_region("us", wipes=False)
+
+    def rebuild_region(self, region, wipes=True):
+        """Without `wipes`, the nodes return with their disks, and must say themselves what to do."""
+        lost = [node for node in self.site.running() if node.region == region]
+        kept = [node for node in self.site.running() if node not in lost]
+        asked, before = next(node for node in kept if node in self.owners(node)), dict(self.lines)
+        self.note(f"give up {region}")
         each(lambda node: node.end(), lost)
-        before = dict(self.lines)
-        until(lambda: self.follow_refusal(asked, kept), lambda: f"us is given up: {self.refusal}", 150)
+        until(lambda: self.follow_refusal(asked, kept, region), lambda: f"{region} is given up: {self.refusal}", 150)
         for node in lost:
+            if wipes:
+                self.forget_disk(node)
+                node.wipe()
             node.seeds = [one.number for one in kept]
             node.configure()
             node.start()
@@ -91,17 +112,28 @@ class RegionalOperator(Operator):
         self.settle()
         self.snapshots = {node: folders for node, folders in self.snapshots.items() if node not in lost}
         self.commit(*[("cluster", "join", node.name) for node in lost])
-        for table in [table for table, lines in before.items() if lines != self.lines[table]]:
-            until(lambda table=table: self.define(table, before[table]), "the table has both regions again")
+        for table in [table for table, lines in before.items() if lines != self.lines.get(table)]:
+            until(lambda table=table: self.define(table, before[table]), "the table is as before")
+            self.tables += [table] * (table not in self.tables)
             self.settle()
 
-    def follow_refusal(self, asked, kept):
+    def follow_refusal(self, asked, kept, region):
         plan = asked.json("/admin/v1/plan")
         if "no_majority" in plan:
-            self.refusal = asked.command("cluster", "recover", *(node.name for node in kept if node in self.owners(asked)))[1]
+            left = {one["name"] for one in plan["nodes"] if one["state"] not in ("joining", "left")}
+            self.refusal = asked.command("cluster", "recover", *(node.name for node in kept if node.name in left))[1]
             return False
-        code, self.refusal = asked.command("cluster", "remove", "--region", "us")
+        code, self.refusal = asked.command("cluster", "remove", "--region", region)
+        table = self.refusal.partition("the table '")[2].partition("'")[0]
         if "is global" in self.refusal and plan["state"] == "idle":
-            table = self.refusal.split("'")[1]
-            self.define(table, "\n".join((replication("global", main=3), *self.lines[table].splitlines()[1:])), asked)
+            self.define(table, "\n".join((replication("global", **{asked.region: 3}), *self.lines[table].splitlines()[1:])), asked)
+        elif "is global" in self.refusal and "cluster cancel" in plan.get("problem", ""):
+            asked.command("cluster", "cancel")
+        elif "is global" in self.refusal:
+            self.remedies.accept_loss(asked, plan.get("problem", ""))
+        elif "drop it" in self.refusal and attempt(asked.request, "DELETE", f"/admin/v1/tables/{table}"):
+            self.note(f"drop {table}")
+            del self.lines[table]
+            self.tables.remove(table)
+            self.items, self.deleted = ({item for item in items if not item.startswith(f"{table}/")} for items in (self.items, self.deleted))
         return code == 0

@@ -8,10 +8,11 @@ PATIENCE_S = 5  # for so long an advice must stand before something is given up 
 
 
 class Remedies:
-    """look() reads what all nodes say, and carries out one advice. `on_wipe(node)` is called before a disk is emptied."""
+    """look() reads what all nodes say, and carries out one advice. `on_wipe(node)` is called before a disk is emptied, and
+    `on_loss(advice)` before a loss is accepted. `rebuild_region(name)` must give up a region and join its nodes again."""
 
-    def __init__(self, site, note, on_wipe, on_loss):
-        self.site, self.note, self.on_wipe, self.on_loss = site, note, on_wipe, on_loss
+    def __init__(self, site, note, on_wipe, on_loss, rebuild_region):
+        self.site, self.note, self.on_wipe, self.on_loss, self.rebuild_region = site, note, on_wipe, on_loss, rebuild_region
         self.since, self.said = {}, {}
 
     def stands(self, node, word):
@@ -75,6 +76,14 @@ class Remedies:
                 return False
             self.did(node, f"recover {left}: {node.command('cluster', 'recover', *left)[1].strip()[-120:]}")
             return True
+        if (region := re.search(r"build this one again from it: stop all nodes of (\w+)", text)) and self.stands(node, "region"):
+            self.did(node, f"build {region[1]} again")
+            self.rebuild_region(region[1])
+            return True
+        return self.accept_loss(node, text)
+
+    def accept_loss(self, node, text):
+        """True: the node's text has advised it for long enough, and it was done."""
         if "--accept-loss" in text and self.stands(node, "accept"):
             named = re.findall(r"ask (\w+) for `ringfort repair start --accept-loss`", text)
             asked = next(one for one in self.site.nodes if one.name == (named or [node.name])[0])
