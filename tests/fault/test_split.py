@@ -13,14 +13,20 @@ def names(nodes):
 
 
 def go_on_alone(cluster, side):
-    side[0].sees(*names(side))
-    cluster.ask(side[0], "cluster", "recover", *names(side))
+    until(lambda: {one["name"] for one in plan(side[0])["nodes"] if one["alive"]} == set(names(side)), "the others count as dead")
+    if "no_majority" in plan(side[0]):
+        cluster.ask(side[0], "cluster", "recover", *names(side))
 
 
-def test_sides_that_have_given_up_each_other_report_the_split():
-    """All nodes restart before the sides meet, so the addresses of the other side must be durable."""
+@pytest.mark.parametrize("has_site", [False, True])
+def test_sides_that_have_given_up_each_other_report_the_split(has_site):
+    """All nodes restart before the sides meet, so the addresses of the other side must be durable. A site stays with eu, which then needs
+    no recovery, and us does not remove it."""
     with Cluster(2, regions=2) as cluster:
         eu, us = nodes_in(cluster, "eu"), nodes_in(cluster, "us")
+        if has_site:
+            eu.append(cluster.add("--region", "site"))
+            until(lambda: all(plan(node)["state"] == "idle" and len(plan(node)["nodes"]) == 5 for node in us), "us knows the site")
         each(Node.stop, cluster.nodes)
         for own, other, side in (("eu", "us", eu), ("us", "eu", us)):
             each(Node.start, side)
@@ -29,6 +35,12 @@ def test_sides_that_have_given_up_each_other_report_the_split():
             until(lambda own=own, side=side: side[0].put(own, "v"), f"{own} takes a write")
             each(Node.stop, side)
         each(Node.start, cluster.nodes)
+        if has_site:
+            until(lambda: plan(eu[0])["epoch"] > plan(us[0])["epoch"], "the site has made eu outbid us")
+            epoch = plan(us[0])["epoch"]
+            us[0].stop()
+            us[0].start()  # it asks the site again
+            assert plan(us[0])["epoch"] == epoch
         for node in cluster.nodes:
             until(lambda node=node: "cluster_split" in problems(node), lambda node=node: problems(node))
             assert node.put(node.name, "v").ok and "empty data directory\"" not in node.log()
@@ -36,7 +48,8 @@ def test_sides_that_have_given_up_each_other_report_the_split():
         assert split["severity"] == "critical" and split["advice"].index("ringfort export") < split["advice"].index("empty")
         assert any("event=cluster_split peer=n" in node.log() for node in eu)
 
-        (cluster.dir / "us.ndjson").write_text(cluster.cli("export", "--url", us[0].url, "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token").stdout)
+        exported = cluster.cli("export", "--url", us[0].url, "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token")
+        (cluster.dir / "us.ndjson").write_text(exported.stdout)
         each(Node.stop, us)
         cluster.ask(eu[0], "import", cluster.dir / "us.ndjson")
         until(lambda: "cluster_split" not in problems(eu[0]), "the split is over")
@@ -63,7 +76,7 @@ def test_the_removed_side_stops_although_its_map_is_newer():
         make_table(cluster, "carts", replication("local", eu=2, za=2))
         cluster.cli("dev", "cut", "za")
         go_on_alone(cluster, za)
-        kept[0].sees(*names(kept))
+        go_on_alone(cluster, kept)
         cluster.ask(kept[0], "cluster", "remove", "--region", "za")
         assert za[0].put("k", "v", table="carts").ok
         kept[3].freeze()

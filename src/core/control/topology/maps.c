@@ -330,12 +330,28 @@ void rf_maps_fetch(struct rf_control *control, const struct rf_message *message,
     rf_maps_note(control, message->from, epoch);
 }
 
+/* Has the other map removed this node, and kept an owner that this node's map has removed? Then each side of a split has given up the
+ * other. A node that neither has removed, such as one at a third site, may bring that map. */
+static bool is_of_other_side(const struct rf_control *control, const struct rf_map *other)
+{
+    bool is_removed = rf_map_is_gone(other, control->config.self.node);
+    for (uint32_t i = 0; is_removed && i < other->n; i++) {
+        const struct rf_map_member *known = rf_map_find(&control->maps.map, other->members[i].node);
+        if (known != NULL && known->state == RF_MEMBER_LEFT &&
+            other->members[i].state == RF_MEMBER_NORMAL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void rf_maps_here(struct rf_control *control, struct rf_slice bytes)
 {
     struct rf_map map = {0};
-    if (rf_ok(rf_maps_decode(control, bytes, &map))) {
+    if (rf_ok(rf_maps_decode(control, bytes, &map)) && !is_of_other_side(control, &map)) {
         take(control, &map);
     }
+    rf_map_fini(&map);
 }
 
 bool rf_maps_has_left(const struct rf_control *control, const struct rf_message *message)
