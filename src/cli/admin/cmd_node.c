@@ -300,6 +300,9 @@ static int run_compaction_start(struct rf_cli *cli)
     cli->json = false; /* only the last answer is printed */
     int         code = rf_cli_ask(cli, "POST", COMPACTIONS, rf_slice(NULL, 0), &job);
     const char *target = make_path(&path, COMPACTIONS "/", rf_cli_text(job, "id"), "");
+    if (code == RF_EXIT_OK) {
+        (void)show_compaction(job, 0);
+    }
     json_decref(job);
     code = code == RF_EXIT_OK ? rf_cli_poll(cli, target, show_compaction, &result) : code;
     code = code == RF_EXIT_OK && result.status != 200 ? rf_cli_problem(cli, &result) : code;
