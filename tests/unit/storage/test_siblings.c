@@ -287,6 +287,34 @@ static void a_store_has_a_new_id_after_a_move(void **state)
     assert_true(writers[1] == writers[0] && writers[2] != writers[0]);
 }
 
+/* Its value "a" may have been deleted since it owned the key, and cleanup may remove "b" before "c" comes. So each new set has one value,
+ * under an id that claims no other write. */
+static void a_former_owner_gives_only_the_new_value(void **state)
+{
+    struct siblings *self = *state;
+    uint64_t         writers[3];
+    for (uint32_t i = 0; i < 4; i++) {
+        bool               repeats = i == 3;
+        struct rf_store_op op =
+            update_op("k", 10 + i, (char[]){(char)('a' + i - repeats), 0}, NULL);
+        struct rf_set set;
+        op.as.update.as_former_owner = i != 0;
+        op.as.update.idem = (struct rf_idem){.hash = {(uint8_t)(1 + i - repeats)},
+                                             .ballot = {1, 1},
+                                             .until_ms = 5000,
+                                             .now_ms = 1000};
+        struct rf_store_done done = submit_update(store_of(self), &op);
+        assert_int_equal(repeats ? RF_STORE_CANNOT_SAY : RF_STORE_UPDATED, done.status);
+        if (!repeats) {
+            assert_rc_ok(rf_set_open(&done.as.update.row, &set));
+            assert_int_equal(1, set.n_values);
+            writers[i] = done.as.update.dot.writer;
+        }
+        rf_blob_drop(rf_store_done_blob(&done));
+    }
+    assert_true(writers[1] != writers[0] && writers[2] != writers[0] && writers[2] != writers[1]);
+}
+
 /* A write that was refused for want of memory is not there after a restart, and can be repeated. Method: refuses the first block of
  * memory that a write asks for, then for another write the second one, and so on until a write needs fewer. */
 static void a_refused_write_leaves_nothing(void **state)
@@ -679,6 +707,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_update_is_logged_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeated_write_has_its_first_dot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_store_has_a_new_id_after_a_move, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_former_owner_gives_only_the_new_value, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_refused_write_leaves_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeated_write_may_be_lost, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_value_has_its_own_time_to_live, set_up, tear_down),
