@@ -11,6 +11,7 @@
 #include "core/control/topology/seeds.h"
 #include "ring/map_regions.h"
 #include "ring/map_tables.h"
+#include "ring/map_voters.h"
 
 #define ALONE_ROUNDS 3u /* of gossip without a message of another member */
 #define CALLER                                                                                     \
@@ -500,6 +501,14 @@ static void take_members(struct rf_control *control, const struct rf_message *me
     ask_others(control, message->from);
 }
 
+/* Has this side removed the node, or gone on without it by a recovery (split.h)? */
+static bool may_be_other_side(const struct rf_map *map, uint64_t node)
+{
+    const struct rf_map_member *member = rf_map_find(map, node);
+    return member != NULL &&
+           (rf_map_is_gone(map, node) || (member->silent && rf_map_was_recovered(map)));
+}
+
 void rf_forming_say(struct rf_control *control, const struct rf_message *message)
 {
     struct rf_reader reader = rf_reader(message->body);
@@ -516,8 +525,8 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
     if (control->forming.needed_partitions != 0) {
         return; /* the next start asks again */
     }
-    if (rf_map_is_gone(&control->maps.map, sayer.node)) {
-        return; /* the other side of a split would tell this node to erase its data */
+    if (refusal.size != 0 && may_be_other_side(&control->maps.map, sayer.node)) {
+        return; /* it would tell this node to erase its data */
     }
     if (refusal.size != 0) {
         (void)rf_get_u32(&reader); /* features */
