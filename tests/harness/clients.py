@@ -12,6 +12,7 @@ import time
 
 from harness.cluster import ROOT
 from harness.edge import make_cert
+from harness.proxy import is_probe
 
 
 def run(cluster, code, sources=ROOT, **options):
@@ -48,7 +49,8 @@ ANSWERS = [  # of nodes, and of proxies before them: status, header, body
 
 @contextlib.contextmanager
 def answering(cluster, folder, answers):
-    """Two servers that give the answers, one after the other. Yields their URLs, and a list of requests: (port, time, Idempotency-Key)."""
+    """Two servers that give the answers, one after the other. Yields their URLs, and a list of requests: (port, time, Idempotency-Key).
+    A problem without a code gets one, as from a node. Probes and questions for the ring are refused, and not noted."""
     asked = []
 
     class Handler(http.server.BaseHTTPRequestHandler):
@@ -56,13 +58,16 @@ def answering(cluster, folder, answers):
 
         def do_POST(self):
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            answer = answers[len(asked)]
-            asked.append((self.server.server_port, time.monotonic(), self.headers["Idempotency-Key"]))
+            if is_probe(self.path) or self.path.startswith("/api/v1/ring"):
+                answer = (403, {}, {"code": "RF-FORBIDDEN", "retryable": False})
+            else:
+                answer = answers[len(asked)]
+                asked.append((self.server.server_port, time.monotonic(), self.headers["Idempotency-Key"]))
             if answer is None:
                 self.close_connection = True
                 return
             status, headers, body = answer
-            text = json.dumps(body).encode() if body else b""
+            text = json.dumps({"code": "RF-SCRIPTED", **body} if status >= 400 else body).encode() if body else b""
             self.send_response(status)
             for name, value in {**headers, "Content-Length": len(text)}.items():
                 self.send_header(name, str(value))

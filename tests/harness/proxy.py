@@ -23,6 +23,20 @@ def problem(status, code, headers=None, **members):
     return Answer(status, json.dumps({"code": code, "detail": "said by the proxy", **members}).encode(), headers or {})
 
 
+def is_probe(target):
+    """Does a client only look whether the node is well?"""
+    return "ringfort-probe" in target or target.startswith("/health/")
+
+
+def refusing_keys(rule):
+    """The rule behind a node of 0.3.0, which takes no idempotency key for an update or with a condition."""
+    def refuse(request):
+        if "idempotency-key" in request.headers and (request.method == "PATCH" or {"if-match", "if-none-match"} & set(request.headers)):
+            return problem(400, "RF-BAD-REQUEST", detail="this write takes no Idempotency-Key", retryable=False, write_outcome="not_applied")
+        return rule(request)
+    return refuse
+
+
 @dataclasses.dataclass
 class Request:
     proxy: "Proxy"
@@ -42,7 +56,7 @@ class Request:
 
     def forward(self):
         """The answer of the first node that gives one."""
-        for node in list(self.proxy.cluster.nodes):
+        for node in list(self.proxy.nodes or self.proxy.cluster.nodes):
             connection = http.client.HTTPSConnection("127.0.0.1", node.port, context=self.proxy.trust, timeout=60)
             try:
                 connection.request(self.method, self.target, self.body, self.headers)
@@ -63,8 +77,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         request = Request(self.server, self.command, self.path, {name.lower(): value for name, value in self.headers.items()}, body)
-        self.server.requests.append(request)
-        answer = self.server.rule(request)
+        noted, rule = (self.server.probes, self.server.probe_rule) if is_probe(self.path) else (self.server.requests, self.server.rule)
+        noted.append(request)
+        answer = rule(request)
         if answer is None:
             self.close_connection = True
             return
@@ -77,12 +92,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """`rule(request)` returns an Answer, or None to end the connection without one."""
-    daemon_threads = True
+    """`rule(request)` returns an Answer, or None to end the connection without one. Probes have `probe_rule`, and are noted apart from
+    the other `requests`. With `nodes`, it stands in front of only those."""
+    daemon_threads, request_queue_size = True, 256
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, nodes=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.cluster, self.requests, self.rule = cluster, [], Request.forward
+        self.nodes, self.probes, self.probe_rule = nodes, [], Request.forward
         self.url = f"https://127.0.0.1:{self.server_port}"
         self.trust = ssl.create_default_context(cafile=cluster.dir / "ca.crt")
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
