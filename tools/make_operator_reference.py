@@ -81,6 +81,9 @@ one when it cannot connect. Reads and writes with an idempotency key also move o
 reports the answer that explains most. With several URLs, `put` and `del`
 create such a key themselves unless they have a condition, so they need a majority of the replicas. A `unix:` URL must be the only one.
 
+`RINGFORT_URLS` lists all nodes, so that `RINGFORT_URL` can stay a single one for curl and for commands for one node. The others stand in when that one fails.
+The list is ignored with `--url`, and when `RINGFORT_URL` is set and not in it.
+
 The program uses a proxy as curl does (`https_proxy`, `no_proxy`), but never for loopback addresses.
 For a development cluster, `eval "$(ringfort dev env)"` sets the environment. All commands that ask a node take these options:
 """

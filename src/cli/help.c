@@ -116,6 +116,7 @@ void rf_help_overview(FILE *to)
         "  RINGFORT_URL, RINGFORT_CA, RINGFORT_TOKEN, RINGFORT_CLIENT_CERT, RINGFORT_CLIENT_KEY and\n"
         "  RINGFORT_PROFILE stand for their options, and RINGFORT_DEV_DIR for --dir of `dev`\n"
         "  RINGFORT_URL may have several URLs, separated by commas\n"
+        "  RINGFORT_URLS has all nodes; they stand in for RINGFORT_URL if that is unset or among them\n"
         "  https_proxy and no_proxy work as for curl; loopback addresses never use a proxy\n"
         "  eval \"$(ringfort dev env)\" sets the variables for a development cluster\n"
         "\nexit codes: 0 done, 1 failed, 2 not found or configuration not valid,\n"

@@ -46,7 +46,8 @@ static bool urls_fit(const struct rf_cli *cli, const struct rf_command *command)
         return false;
     }
     /* An idempotency key holds for one principal, and the socket has another one than a token. */
-    for (uint32_t i = 0; cli->n_urls > 1 && i < cli->n_urls; i++) {
+    uint32_t n_urls = cli->n_urls + cli->n_spare_urls;
+    for (uint32_t i = 0; n_urls > 1 && i < n_urls; i++) {
         if (strncmp(cli->urls[i], "unix:", 5) == 0) {
             rf_notice("a unix: URL must be the only one, because a write that is repeated with "
                       "another credential counts twice");
@@ -62,6 +63,7 @@ static int start(struct rf_cli *cli, const struct rf_command *command)
         return RF_EXIT_USAGE;
     }
     int code = cli->node == NULL ? RF_EXIT_OK : rf_cli_find_node(cli);
+    cli->n_spare_urls = command->asks == RF_ANY_NODE ? cli->n_spare_urls : 0;
     return code == RF_EXIT_OK ? command->run(cli) : code;
 }
 

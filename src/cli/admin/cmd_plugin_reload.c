@@ -103,6 +103,7 @@ static int run_plugin_reload(struct rf_cli *cli)
                                  : "name it with --node or --url");
         return RF_EXIT_USAGE;
     }
+    cli->n_spare_urls = options.this_node ? 0 : cli->n_spare_urls;
     cli->timeout_ms = TIMEOUT_MS;
     int code = ask(cli, NULL, &answer);
     snprintf(hash, sizeof(hash), "%s", rf_cli_text(answer, "content_hash"));

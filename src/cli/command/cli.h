@@ -22,8 +22,9 @@ struct rf_cli {
     char **words; /* behind the command's name */
     int    n_words;
 
-    char        urls[RF_URLS_MAX][RF_URL_SIZE];
-    uint32_t    n_urls, url_at; /* url_at: the node that is asked first */
+    char     urls[RF_URLS_MAX][RF_URL_SIZE];
+    uint32_t n_urls, url_at; /* url_at: the node that is asked first */
+    uint32_t n_spare_urls; /* behind those: the other nodes of RINGFORT_URLS, which only stand in */
     const char *node, *ca, *token, *token_file, *client_cert, *client_key;
     const char *profile; /* its name as given; after rf_profile_apply the file in force, or NULL */
     char        token_kept[256];  /* what `token` points to */

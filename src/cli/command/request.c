@@ -20,8 +20,9 @@ void rf_target_add(struct rf_buf *target, const char *before, const char *value)
 struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32_t timeout_ms,
                                struct rf_node_client *client)
 {
-    *client = (struct rf_node_client){
-        .urls = cli->urls, .n_urls = cli->n_urls, .url_at = url_at % cli->n_urls};
+    uint32_t n_urls = cli->n_urls + cli->n_spare_urls;
+    *client =
+        (struct rf_node_client){.urls = cli->urls, .n_urls = n_urls, .url_at = url_at % n_urls};
     if (cli->token_fault != NULL) {
         return rf_err_set(&client->error, RF_INVALID_VALUE, "%s", cli->token_fault);
     }
@@ -220,6 +221,7 @@ int rf_cli_find_node(struct rf_cli *cli)
     if (code == RF_EXIT_OK) {
         snprintf(cli->urls[0], RF_URL_SIZE, "https://%s", rf_cli_text(node, "client"));
         cli->n_urls = 1;
+        cli->n_spare_urls = 0;
     }
     json_decref(node);
     rf_buf_fini(&target);

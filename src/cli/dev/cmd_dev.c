@@ -291,6 +291,21 @@ static uint32_t choose_node(const struct rf_devcluster *dev, int except, const c
     return chosen;
 }
 
+/* The node, and the others of its region: in a `local` table, an idempotency key holds in only one. */
+static json_t *list_urls(const struct rf_devcluster *dev, uint32_t node)
+{
+    json_t *urls = json_array();
+    for (uint32_t i = 0; i < dev->n_nodes && json_array_size(urls) < RF_URLS_MAX; i++) {
+        uint32_t other = (node + i) % dev->n_nodes;
+        if (i == 0 || (rf_dev_exists(dev, node) && rf_dev_exists(dev, other) &&
+                       rf_dev_share_region(dev, node, other))) {
+            json_array_append_new(urls,
+                                  json_sprintf("https://127.0.0.1:%u", dev->base_port + 2 * other));
+        }
+    }
+    return urls;
+}
+
 static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev, uint32_t node)
 {
     char  path[600];
@@ -305,16 +320,22 @@ static void print_env(const struct rf_cli *cli, const struct rf_devcluster *dev,
     char        url[64];
     const char *shown = dir == NULL ? dev->dir : dir;
     snprintf(url, sizeof(url), "https://127.0.0.1:%u", dev->base_port + 2 * node);
+    json_t *urls = list_urls(dev, node);
     rf_output_exact(false);
     if (cli->json) {
-        (void)rf_cli_print_json(json_pack("{ss,ss+,ss,ss}", "url", url, "ca", shown, "/ca.crt",
-                                          "token", token, "dir", shown));
+        (void)rf_cli_print_json(json_pack("{ss,sO,ss+,ss,ss}", "url", url, "urls", urls, "ca",
+                                          shown, "/ca.crt", "token", token, "dir", shown));
     } else {
-        printf("export RINGFORT_URL=%s\n", url);
+        printf("export RINGFORT_URL=%s\nexport RINGFORT_URLS=%s", url, url);
+        for (size_t i = 1; i < json_array_size(urls); i++) {
+            printf(",%s", json_string_value(json_array_get(urls, i)));
+        }
+        putchar('\n');
         print_variable("RINGFORT_CA", shown, "/ca.crt");
         print_variable("RINGFORT_TOKEN", token, "");
         print_variable("RINGFORT_DEV_DIR", shown, "");
     }
+    json_decref(urls);
     free(dir);
 }
 

@@ -312,6 +312,16 @@ bool rf_dev_is_in(const struct rf_devcluster *dev, uint32_t node, const char *re
     return is;
 }
 
+bool rf_dev_share_region(const struct rf_devcluster *dev, uint32_t node, uint32_t other)
+{
+    struct rf_node_file file;
+    bool                share =
+        rf_node_file_open(&file, path_of(dev, node, "ringfort.yaml"), NULL) &&
+        rf_dev_is_in(dev, other, region_in(&file)[0] == 0 ? RF_MAIN_REGION : region_in(&file));
+    rf_document_free(&file.document);
+    return share;
+}
+
 bool rf_dev_set_cut_off(const struct rf_devcluster *dev, uint32_t node, bool is_cut)
 {
     struct rf_node_file file;

@@ -47,6 +47,7 @@ RF_CHECKED bool rf_dev_start(const struct rf_devcluster *dev, uint32_t node);
 bool rf_dev_exists(const struct rf_devcluster *dev, uint32_t node);
 /* Does the node's configuration have this region? */
 bool rf_dev_is_in(const struct rf_devcluster *dev, uint32_t node, const char *region);
+bool rf_dev_share_region(const struct rf_devcluster *dev, uint32_t node, uint32_t other);
 /* Sets cluster.test_cut_off in the node's configuration, or takes it out. A running node needs a reload then. */
 RF_CHECKED bool rf_dev_set_cut_off(const struct rf_devcluster *dev, uint32_t node, bool is_cut);
 /* The region of a node of a new cluster that has several. */

@@ -115,7 +115,7 @@ static int send_write(struct rf_cli *cli, const char *method, const char *target
                                 .if_none_match = options.if_none_match};
     char                key[24];
     uint64_t            random = 0;
-    if (cli->n_urls > 1 && options.w == 0 && options.idempotency_key == NULL &&
+    if (cli->n_urls + cli->n_spare_urls > 1 && options.w == 0 && options.idempotency_key == NULL &&
         options.if_match == NULL && options.if_none_match == NULL) {
         if (!rf_cli_random(&random)) {
             return RF_EXIT_FAILED;

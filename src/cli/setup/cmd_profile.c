@@ -121,10 +121,11 @@ static int run_profile_use(struct rf_cli *cli)
         rf_notice("cannot write %s: %s", link.text, strerror(errno));
         return RF_EXIT_FAILED;
     }
-    if (getenv("RINGFORT_URL") != NULL || getenv("RINGFORT_CA") != NULL ||
-        getenv("RINGFORT_TOKEN") != NULL || getenv("RINGFORT_PROFILE") != NULL) {
+    if (getenv("RINGFORT_URL") != NULL || getenv("RINGFORT_URLS") != NULL ||
+        getenv("RINGFORT_CA") != NULL || getenv("RINGFORT_TOKEN") != NULL ||
+        getenv("RINGFORT_PROFILE") != NULL) {
         rf_notice(
-            "warning: variables of this shell come before the profile: unset RINGFORT_URL RINGFORT_CA RINGFORT_TOKEN RINGFORT_PROFILE");
+            "warning: variables of this shell come before the profile: unset RINGFORT_URL RINGFORT_URLS RINGFORT_CA RINGFORT_TOKEN RINGFORT_PROFILE");
     }
     return print_file(cli, "the default profile is", profile.path.text);
 }

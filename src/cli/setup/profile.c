@@ -133,11 +133,19 @@ static const char *or_null(const char *text)
     return text == NULL || text[0] == 0 ? NULL : text;
 }
 
-/* A credential is taken as a whole, since a token would overrule a certificate that was given before it. */
-static bool fill_from(struct rf_cli *cli, struct source source)
+static bool take_urls_of(struct rf_cli *cli, struct source source)
 {
     if (cli->n_urls == 0 && or_null(source.urls) != NULL && !rf_cli_add_urls(cli, source.urls)) {
         rf_notice("%s must have 1 to %d URLs like https://host:7443", source.name, RF_URLS_MAX);
+        return false;
+    }
+    return true;
+}
+
+/* A credential is taken as a whole, since a token would overrule a certificate that was given before it. */
+static bool fill_from(struct rf_cli *cli, struct source source)
+{
+    if (!take_urls_of(cli, source)) {
         return false;
     }
     cli->ca = cli->ca != NULL ? cli->ca : or_null(source.ca);
@@ -151,12 +159,55 @@ static bool fill_from(struct rf_cli *cli, struct source source)
     return true;
 }
 
+static size_t size_without_slash(const char *url)
+{
+    size_t size = strlen(url);
+    return size - (size != 0 && url[size - 1] == '/');
+}
+
+static bool has_url(const struct rf_cli *cli, const char *url)
+{
+    size_t size = size_without_slash(url);
+    for (uint32_t i = 0; i < cli->n_urls + cli->n_spare_urls; i++) {
+        if (size_without_slash(cli->urls[i]) == size && strncmp(cli->urls[i], url, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A list that lacks RINGFORT_URL is left over from another cluster. */
+static bool add_all_nodes(struct rf_cli *cli)
+{
+    struct source source = {.name = "RINGFORT_URLS", .urls = variable("RINGFORT_URLS")};
+    struct rf_cli all = {0};
+    if (cli->n_urls == 0) {
+        return take_urls_of(cli, source);
+    }
+    if (!take_urls_of(&all, source)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < cli->n_urls; i++) {
+        if (!has_url(&all, cli->urls[i])) {
+            return true;
+        }
+    }
+    for (uint32_t i = 0; i < all.n_urls && cli->n_urls + cli->n_spare_urls < RF_URLS_MAX; i++) {
+        if (!has_url(cli, all.urls[i])) {
+            memcpy(cli->urls[cli->n_urls + cli->n_spare_urls++], all.urls[i], RF_URL_SIZE);
+        }
+    }
+    return true;
+}
+
 static bool fill_from_environment(struct rf_cli *cli)
 {
+    bool has_option = cli->n_urls != 0;
     return fill_from(cli, (struct source){"RINGFORT_URL", variable("RINGFORT_URL"),
                                           variable("RINGFORT_CA"), variable("RINGFORT_TOKEN"), NULL,
                                           variable("RINGFORT_CLIENT_CERT"),
-                                          variable("RINGFORT_CLIENT_KEY")});
+                                          variable("RINGFORT_CLIENT_KEY")}) &&
+           (has_option || add_all_nodes(cli));
 }
 
 /* Every node's folder has a copy of the authority's certificate. */
@@ -181,8 +232,7 @@ static bool has_same_content(const char *a, const char *b)
 
 static bool lists_url(const struct rf_profile *profile, const char *url)
 {
-    size_t size = strlen(url);
-    size -= size != 0 && url[size - 1] == '/';
+    size_t size = size_without_slash(url);
     for (const char *at = profile->urls; *at != 0; at += *at == ',') {
         size_t n = strcspn(at, ",");
         if (n - (n != 0 && at[n - 1] == '/') == size && strncmp(at, url, size) == 0) {
@@ -200,7 +250,8 @@ static bool is_for_other_cluster(const struct rf_cli *cli, const struct rf_profi
     if (cli->ca != NULL) {
         return !has_same_content(cli->ca, profile->ca);
     }
-    for (uint32_t i = 0; profile->ca[0] == 0 && profile->urls[0] != 0 && i < cli->n_urls; i++) {
+    uint32_t n_urls = cli->n_urls + cli->n_spare_urls;
+    for (uint32_t i = 0; profile->ca[0] == 0 && profile->urls[0] != 0 && i < n_urls; i++) {
         if (strncmp(cli->urls[i], "unix:", 5) != 0 && !lists_url(profile, cli->urls[i])) {
             return true;
         }
