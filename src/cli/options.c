@@ -4,6 +4,11 @@
 
 #include "base/assert.h"
 #include "cli/term/output.h"
+#include "config/spelling.h"
+#include "io/clock.h"
+
+#define DAY_MS 86400000
+#define TIME_HINT "it takes a time from 1ms to 1d, as 250ms or 2s"
 
 /* Every command that asks a node takes these. */
 #define SERVER_OPTIONS "url ca token-file token client-cert client-key profile node output"
@@ -30,6 +35,32 @@ static bool take_output(const char *value)
     return strcmp(value, "json") == 0;
 }
 
+/* A bare number counts seconds, as for --ttl. 0: it is not valid. */
+static uint32_t parse_ms(const char *value)
+{
+    uint64_t seconds = 0;
+    int64_t  ms = 0;
+    if (rf_spelling_seconds(rf_slice_str(value), &seconds)) {
+        return seconds <= DAY_MS / 1000 ? (uint32_t)seconds * 1000 : 0;
+    }
+    return rf_spelling_duration(rf_slice_str(value), &ms) == RF_SPELLING_OK && ms <= DAY_MS
+               ? (uint32_t)ms
+               : 0;
+}
+
+static bool take_deadline(const char *value)
+{
+    uint64_t ms = parse_ms(value);
+    rf_cli.deadline_us = rf_clock_now().mono_us + ms * 1000;
+    return ms != 0;
+}
+
+static bool take_late(const char *value)
+{
+    rf_cli.late_ms = parse_ms(value);
+    return rf_cli.late_ms != 0;
+}
+
 static const struct rf_cli_option cluster_options[] = {
     {"url", "URL",
      "a node, several to try in turn, or unix:DATA_DIR/admin.sock; default $RINGFORT_URL or https://127.0.0.1:7443",
@@ -49,6 +80,13 @@ static const struct rf_cli_option cluster_options[] = {
      .text = &rf_cli.profile},
     {"node", "NAME", "ask this member, at the address that the cluster has for it",
      .text = &rf_cli.node},
+    {"deadline", "TIME", "give up this long after the start, as 500ms or 2s", .take = take_deadline,
+     .hint = TIME_HINT, .stands_apart = true},
+    {"tries", "N",
+     "send the request at most so often; default 5, or once for each URL if there are more",
+     .count = &rf_cli.tries, .max = 1000, .stands_apart = true},
+    {"late-after", "TIME", "also ask a second node after so long a silence; default 100ms",
+     .take = take_late, .hint = TIME_HINT, .stands_apart = true},
     {"confirm", NULL, "on a terminal, ask before a command destroys data", .flag = &rf_cli.confirm},
     {"yes", NULL, "do not ask before data is destroyed", .flag = &rf_cli.yes},
     {0},

@@ -415,7 +415,7 @@ def test_dev_up_with_a_taken_port(tmp_path):
         assert done.returncode == 0, done.stderr
         for i in range(3):
             assert f"n{i + 1}   https://127.0.0.1:{port + 2 * i}\n" in done.stderr
-        assert done.stdout.count("\n") == 4, "standard output is for eval"
+        assert done.stdout.count("\n") == 5, "standard output is for eval"
     finally:
         subprocess.run([BIN / "ringfort", "dev", "down", "--dir", str(folder)], capture_output=True, timeout=120)
     kept = tmp_path / "kept"

@@ -17,6 +17,7 @@ from harness.tables import make_table
 from harness.transfer import environment, exported, lines, run, values_in
 
 NOBODY = "https://127.0.0.1:1"
+IN_TURN = ("--late-after", "1m", "--tries", "3")  # so that a busy machine does not change who is asked
 COUNTER = "conflict: {plugin: conflict-crdt, options: {type: counter}}"
 
 
@@ -93,7 +94,7 @@ def test_the_best_answer_of_all_tries(site, tmp_path):
     with proxy(site, failing("RF-QUORUM-UNAVAILABLE")) as (live, _), proxy(site, failing("RF-STARTING")) as (starting, _), \
             proxy(site, lambda *_: (502, b"<html>")) as (page, _):
         for urls in ([live, starting, NOBODY], [NOBODY, page, live], [live, page]):
-            for words in (["get", "k"], ["ls"], ["put", "best", "v"]):
+            for words in (["get", "k", *IN_TURN], ["ls"], ["put", "best", "v", *IN_TURN]):
                 answer = json.loads(run(site, *words, "-o", "json", urls=urls, code=1).stdout)
                 assert answer["code"] == "RF-QUORUM-UNAVAILABLE"
             assert answer["write_outcome"] == ("unknown" if page in urls else "not_applied"), "a proxy may have passed the write on"
@@ -112,17 +113,17 @@ def test_writes_without_an_answer(site):
     make_table(site, "once", COUNTER)
     other = site.nodes[1]
     with proxy(site, lambda *_: None) as (url, seen):
-        run(site, "put", "n", "5", "--table", "once", urls=[url, other.url])
+        run(site, "put", "n", "5", "--table", "once", *IN_TURN, urls=[url, other.url])
         assert len(seen) == 1 and other.value("n", table="once", consistency="strong") == b"5"
-        for words in (("put", "lock", "mine", "--if-none-match", "*"), ("token", "create", "lost", "--role", "monitor")):
+        for words in (("put", "lock", "mine", "--w", "2", *IN_TURN), ("token", "create", "lost", "--role", "monitor")):
             done = run(site, *words, urls=[url, other.url], code=69)
             assert "may have performed" in done.stderr and "trying" not in done.stderr
         with proxy(site, lambda *_: (503, b'{"write_outcome":"not_applied"}')) as (refusing, _):
-            done = run(site, "put", "k", "v", "-o", "json", urls=[url, refusing], code=1)
+            done = run(site, "put", "k", "v", *IN_TURN, "-o", "json", urls=[url, refusing], code=1)
             assert json.loads(done.stdout)["write_outcome"] == "unknown"
             run(site, "put", "k", "v", urls=[refusing, other.url])
             with proxy(site, lambda *_: (503, b'{"write_outcome":"unknown"}')) as (unsure, _):
-                done = run(site, "put", "m", "5", "--table", "once", "-o", "json", urls=[unsure, refusing], code=1)
+                done = run(site, "put", "m", "5", "--table", "once", *IN_TURN, "-o", "json", urls=[unsure, refusing], code=1)
     assert json.loads(done.stdout)["write_outcome"] == "unknown"
     run(site, "put", "m", "5", "--table", "once", *re.search(r"--idempotency-key \S+", done.stderr)[0].split())
     assert other.value("m", table="once", consistency="strong") == b"5"

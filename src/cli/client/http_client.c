@@ -14,18 +14,21 @@
 #include "io/tls.h"
 
 #define ANSWER_MAX (128u * 1024 * 1024) /* bytes: the largest value as base64 has 86 MiB */
+#define WAIT_MAX_US 1000000u            /* between looks at the timeout */
 
 /* One request and its answer. */
-struct exchange {
+struct rf_http_exchange {
     struct rf_http_client *client;
     struct rf_http_result *result;
     bool (*take)(struct rf_slice bytes, void *user);
-    void      *user;
-    bool       has_head, timed_out;
-    int        socket_errno;
-    curl_off_t bytes;    /* sent and received so far */
-    uint64_t   moved_us; /* when `bytes` last grew */
-    char       error[CURL_ERROR_SIZE];
+    void                   *user;
+    bool                    has_head, timed_out, is_overdue;
+    int                     socket_errno;
+    curl_off_t              bytes; /* sent and received so far */
+    CURLcode                code;  /* CURLE_AGAIN: it has not ended */
+    struct curl_slist      *headers;
+    struct rf_local_address local;
+    char                    error[CURL_ERROR_SIZE];
 };
 
 struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
@@ -44,6 +47,13 @@ struct rf_result rf_http_client_point(struct rf_http_client *client, const char 
     return rf_result(RF_OK);
 }
 
+static bool make_handles(struct rf_http_client *client)
+{
+    client->curl = client->curl != NULL ? client->curl : curl_easy_init();
+    client->multi = client->multi != NULL ? client->multi : curl_multi_init();
+    return client->curl != NULL && client->multi != NULL;
+}
+
 struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
                                      struct rf_http_access access, uint32_t timeout_ms,
                                      struct rf_err *error)
@@ -60,8 +70,8 @@ struct rf_result rf_http_client_init(struct rf_http_client *client, const char *
         return rf_err_set(error, read.rc, "%s", why);
     }
     SSL_CTX_free(context);
-    client->curl = curl_easy_init();
-    if (client->curl == NULL) {
+    if (!make_handles(client)) {
+        rf_http_client_fini(client);
         return rf_err_set(error, RF_NO_MEMORY, "libcurl does not start");
     }
     return rf_result(RF_OK);
@@ -70,7 +80,20 @@ struct rf_result rf_http_client_init(struct rf_http_client *client, const char *
 void rf_http_client_fini(struct rf_http_client *client)
 {
     curl_easy_cleanup(client->curl);
-    client->curl = NULL;
+    curl_multi_cleanup(client->multi);
+    client->curl = client->multi = NULL;
+}
+
+static void perform(struct rf_http_exchange *exchange)
+{
+    int n = 0;
+    if (curl_multi_perform(exchange->client->multi, &n) != CURLM_OK) {
+        exchange->code = CURLE_OUT_OF_MEMORY;
+    }
+    const CURLMsg *message = curl_multi_info_read(exchange->client->multi, &n);
+    if (message != NULL && message->msg == CURLMSG_DONE) {
+        exchange->code = message->data.result;
+    }
 }
 
 /* ---- Callbacks ---------------------------------------------------------------------------- */
@@ -79,8 +102,8 @@ void rf_http_client_fini(struct rf_http_client *client)
 #if CURL_AT_LEAST_VERSION(7, 80, 0)
 static int before_sending(void *user, char *peer, char *local, int peer_port, int local_port)
 {
-    struct exchange *exchange = user;
-    bool             again = exchange->result->sent;
+    struct rf_http_exchange *exchange = user;
+    bool                     again = exchange->result->sent;
     (void)peer;
     (void)local;
     (void)peer_port;
@@ -89,11 +112,11 @@ static int before_sending(void *user, char *peer, char *local, int peer_port, in
     return again ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
-static CURLcode perform_once(CURL *curl, struct exchange *exchange)
+static void perform_once(CURL *curl, struct rf_http_exchange *exchange)
 {
     curl_easy_setopt(curl, CURLOPT_PREREQFUNCTION, before_sending);
     curl_easy_setopt(curl, CURLOPT_PREREQDATA, exchange);
-    return curl_easy_perform(curl);
+    perform(exchange);
 }
 #else
 /* Earlier versions have no callback before a request, but sending it again takes a new connection. A proxy's CONNECT counts as sent, too. */
@@ -110,38 +133,39 @@ static int before_connecting(void *curl, curl_socket_t fd, curlsocktype purpose)
     return has_sent(curl) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
 }
 
-static CURLcode perform_once(CURL *curl, struct exchange *exchange)
+static void perform_once(CURL *curl, struct rf_http_exchange *exchange)
 {
     curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, before_connecting);
     curl_easy_setopt(curl, CURLOPT_SOCKOPTDATA, curl);
-    CURLcode code = curl_easy_perform(curl);
+    perform(exchange);
     exchange->result->sent = has_sent(curl);
-    return code;
 }
 #endif
 
 static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
                        curl_off_t up)
 {
-    struct exchange *exchange = user;
-    uint64_t         now_us = rf_clock_now().mono_us;
+    struct rf_http_exchange *exchange = user;
+    uint64_t                 now_us = rf_clock_now().mono_us;
     (void)down_total;
     (void)up_total;
     if (down + up != exchange->bytes) {
         exchange->bytes = down + up;
-        exchange->moved_us = now_us;
+        exchange->result->moved_us = now_us;
     }
     exchange->timed_out =
-        now_us - exchange->moved_us > exchange->client->timeout_ms * UINT64_C(1000);
+        now_us - exchange->result->moved_us > exchange->client->timeout_ms * UINT64_C(1000);
     return exchange->timed_out ||
            (exchange->client->is_cancelled != NULL && exchange->client->is_cancelled());
 }
 
 static size_t on_header(char *line, size_t one, size_t size, void *user)
 {
-    struct exchange *exchange = user;
+    struct rf_http_exchange *exchange = user;
     (void)one;
     exchange->has_head = true;
+    exchange->result->names_replicas |=
+        size > 18 && strncasecmp(line, "ringfort-replicas:", 18) == 0;
     const char *open =
         size > 5 && strncasecmp(line, "etag:", 5) == 0 ? memchr(line, '"', size) : NULL;
     const char *close =
@@ -162,8 +186,8 @@ static long status_of(CURL *curl)
 /* Any other result than `size` ends the request. */
 static size_t on_body(char *bytes, size_t one, size_t size, void *user)
 {
-    struct exchange *exchange = user;
-    struct rf_buf   *body = &exchange->result->body;
+    struct rf_http_exchange *exchange = user;
+    struct rf_buf           *body = &exchange->result->body;
     (void)one;
     if (exchange->take != NULL && status_of(exchange->client->curl) == 200) {
         return exchange->take(rf_slice(bytes, size), exchange->user) ? size : 0;
@@ -212,7 +236,7 @@ static bool is_loopback(const char *address)
     return rf_split_address(address, host, port) && rf_is_loopback(host);
 }
 
-static void set_connection(CURL *curl, struct exchange *exchange)
+static void set_connection(CURL *curl, struct rf_http_exchange *exchange)
 {
     const struct rf_http_client *client = exchange->client;
     if (is_loopback(client->address)) { /* a proxy would reach its own machine */
@@ -229,9 +253,13 @@ static void set_connection(CURL *curl, struct exchange *exchange)
     curl_easy_setopt(curl, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, (long)client->timeout_ms);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+    curl_easy_setopt(curl, CURLOPT_QUICK_EXIT,
+                     1L); /* else giving up waits for a silent DNS server */
+#endif
 }
 
-static void set_callbacks(CURL *curl, struct exchange *exchange)
+static void set_callbacks(CURL *curl, struct rf_http_exchange *exchange)
 {
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange);
@@ -255,7 +283,7 @@ static bool is_proxy_set(void)
     return false;
 }
 
-static void explain(const struct exchange *exchange, CURLcode code, struct rf_err *error)
+static void explain(const struct rf_http_exchange *exchange, CURLcode code, struct rf_err *error)
 {
     const struct rf_http_client *client = exchange->client;
     const char *detail = exchange->error[0] != 0 ? exchange->error : curl_easy_strerror(code);
@@ -268,6 +296,8 @@ static void explain(const struct exchange *exchange, CURLcode code, struct rf_er
     if (client->socket_path != NULL && code == CURLE_COULDNT_CONNECT && !exchange->result->sent) {
         rf_err_set(error, RF_IO_ERROR, "cannot connect to %s: %s", client->socket_path,
                    strerror((int)os_errno));
+    } else if (exchange->is_overdue) {
+        rf_err_set(error, RF_IO_ERROR, "%s has not answered before the deadline", client->address);
     } else if (tls) {
         rf_err_set(error, RF_IO_ERROR, "TLS with %s failed: %s", client->address, detail);
     } else if (exchange->has_head) {
@@ -292,58 +322,83 @@ static void explain(const struct exchange *exchange, CURLcode code, struct rf_er
     }
 }
 
-static CURLcode perform(struct exchange *exchange, const struct rf_http_call *call)
+/* CURLE_AGAIN: the request can begin. */
+static CURLcode prepare(struct rf_http_exchange *exchange, const struct rf_http_call *call)
 {
-    CURL                   *curl = exchange->client->curl;
-    struct curl_slist      *headers = NULL;
-    struct rf_buf           url = {0};
-    CURLcode                code = CURLE_OUT_OF_MEMORY;
-    const char             *path = exchange->client->socket_path;
-    struct rf_local_address local = {.dir = -1};
-    if (path != NULL && rf_local_address_open(path, &local) != 0) {
+    CURL         *curl = exchange->client->curl;
+    struct rf_buf url = {0};
+    CURLcode      code = CURLE_OUT_OF_MEMORY;
+    const char   *path = exchange->client->socket_path;
+    curl_easy_reset(curl); /* the connection stays */
+    if (path != NULL && rf_local_address_open(path, &exchange->local) != 0) {
         exchange->socket_errno = errno;
         return CURLE_COULDNT_CONNECT;
     }
     rf_buf_append_str(&url, exchange->client->socket_path != NULL ? "http://" : "https://");
     rf_buf_append_str(&url, exchange->client->address);
     rf_buf_append(&url, call->target, strlen(call->target) + 1);
-    curl_easy_reset(curl); /* the connection stays */
-    if (!url.failed && make_headers(exchange->client, call, &headers)) {
+    if (!url.failed && make_headers(exchange->client, call, &exchange->headers)) {
         set_connection(curl, exchange);
         set_callbacks(curl, exchange);
-        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, path == NULL ? NULL : local.path);
+        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH,
+                         path == NULL ? NULL : exchange->local.path);
         curl_easy_setopt(curl, CURLOPT_URL, (const char *)url.data);
         curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L); /* a name may be ".." */
         curl_easy_setopt(curl, CURLOPT_USERAGENT, "ringfort/" RF_VERSION);
-        curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+        curl_easy_setopt(curl, CURLOPT_HTTPHEADER, exchange->headers);
         curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, call->method);
         if (call->body.data != NULL) {
             curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->body.size);
             curl_easy_setopt(curl, CURLOPT_POSTFIELDS, (const char *)call->body.data);
         }
-        code = perform_once(curl, exchange);
-        curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
-        curl_easy_setopt(curl, CURLOPT_NOPROGRESS,
-                         1L); /* closing a connection would call it, too */
+        code =
+            curl_multi_add_handle(exchange->client->multi, curl) == CURLM_OK ? CURLE_AGAIN : code;
     }
-    curl_slist_free_all(headers);
     rf_buf_fini(&url);
-    rf_local_address_close(&local);
     return code;
 }
 
-static struct rf_result exchange_with(struct exchange *exchange, const struct rf_http_call *call,
-                                      struct rf_err *error)
+void rf_http_client_begin(struct rf_http_client *client, const struct rf_http_call *call,
+                          struct rf_http_result *result)
+{
+    rf_buf_clear(&result->body);
+    *result = (struct rf_http_result){.body = result->body, .moved_us = rf_clock_now().mono_us};
+    client->exchange = make_handles(client) ? malloc(sizeof(*client->exchange)) : NULL;
+    if (client->exchange != NULL) {
+        *client->exchange =
+            (struct rf_http_exchange){.client = client, .result = result, .local.dir = -1};
+        client->exchange->code = prepare(client->exchange, call);
+    }
+}
+
+bool rf_http_client_step(struct rf_http_client *client)
+{
+    struct rf_http_exchange *exchange = client->exchange;
+    if (exchange == NULL || exchange->code != CURLE_AGAIN) {
+        return false;
+    }
+    exchange->is_overdue =
+        client->deadline_us != 0 && rf_clock_now().mono_us >= client->deadline_us;
+    if (exchange->is_overdue) {
+        return false;
+    }
+    perform_once(client->curl, exchange);
+    return exchange->code == CURLE_AGAIN;
+}
+
+void rf_http_client_wait(struct rf_http_client *client, uint64_t most_us)
+{
+    most_us = most_us < WAIT_MAX_US ? most_us : WAIT_MAX_US;
+    curl_multi_poll(client->multi, NULL, 0, (int)((most_us + 999) / 1000), NULL);
+}
+
+static struct rf_result take_answer(const struct rf_http_exchange *exchange, struct rf_err *error)
 {
     struct rf_http_result *result = exchange->result;
     curl_off_t             retry_after_s = 0;
-    rf_buf_clear(&result->body);
-    *result = (struct rf_http_result){.body = result->body};
-    exchange->moved_us = rf_clock_now().mono_us;
-    CURLcode code = perform(exchange, call);
-    long     status = status_of(exchange->client->curl);
-    if (code != CURLE_OK && !(exchange->take != NULL && status == 200)) {
-        explain(exchange, code, error);
+    long                   status = status_of(exchange->client->curl);
+    if (exchange->code != CURLE_OK && !(exchange->take != NULL && status == 200)) {
+        explain(exchange, exchange->code, error);
         return rf_result(RF_IO_ERROR);
     }
     curl_easy_getinfo(exchange->client->curl, CURLINFO_RETRY_AFTER, &retry_after_s);
@@ -353,18 +408,45 @@ static struct rf_result exchange_with(struct exchange *exchange, const struct rf
     return rf_result(RF_OK);
 }
 
+struct rf_result rf_http_client_end(struct rf_http_client *client, struct rf_err *error)
+{
+    struct rf_http_exchange *exchange = client->exchange;
+    if (exchange == NULL) {
+        return rf_err_set(error, RF_IO_ERROR, RF_NO_MEMORY_TEXT);
+    }
+    curl_multi_remove_handle(client->multi, client->curl);
+    struct rf_result ended = take_answer(exchange, error);
+    curl_easy_reset(client->curl); /* its callbacks point to the exchange */
+    curl_slist_free_all(exchange->headers);
+    rf_local_address_close(&exchange->local);
+    free(exchange);
+    client->exchange = NULL;
+    return ended;
+}
+
+static struct rf_result finish(struct rf_http_client *client, struct rf_err *error)
+{
+    while (rf_http_client_step(client)) {
+        rf_http_client_wait(client, WAIT_MAX_US);
+    }
+    return rf_http_client_end(client, error);
+}
+
 struct rf_result rf_http_client_do(struct rf_http_client *client, const struct rf_http_call *call,
                                    struct rf_http_result *result, struct rf_err *error)
 {
-    struct exchange exchange = {.client = client, .result = result};
-    return exchange_with(&exchange, call, error);
+    rf_http_client_begin(client, call, result);
+    return finish(client, error);
 }
 
 struct rf_result rf_http_client_follow(struct rf_http_client *client, const char *target,
                                        bool (*take)(struct rf_slice bytes, void *user), void *user,
                                        struct rf_http_result *result, struct rf_err *error)
 {
-    struct exchange exchange = {.client = client, .result = result, .take = take, .user = user};
-    return exchange_with(&exchange, &(struct rf_http_call){.method = "GET", .target = target},
-                         error);
+    rf_http_client_begin(client, &(struct rf_http_call){.method = "GET", .target = target}, result);
+    if (client->exchange != NULL) {
+        client->exchange->take = take;
+        client->exchange->user = user;
+    }
+    return finish(client, error);
 }

@@ -13,11 +13,13 @@ struct rf_http_access {
 };
 
 struct rf_http_client {
-    void       *curl;
-    char        address[272]; /* "host:port" or "[host]:port" */
+    void                    *curl, *multi; /* of libcurl; a request makes those that are NULL */
+    struct rf_http_exchange *exchange;     /* the open request; NULL: none */
+    char                     address[272]; /* "host:port" or "[host]:port" */
     const char *socket_path; /* of a unix socket, which gets neither TLS nor the token; NULL: TCP */
     struct rf_http_access access;
-    uint32_t              timeout_ms; /* without any progress */
+    uint32_t              timeout_ms;  /* without any progress */
+    uint64_t              deadline_us; /* by the monotonic clock; 0: none */
     /* Asked about once a second while a request waits; true ends it. May be NULL. */
     bool (*is_cancelled)(void);
 };
@@ -33,10 +35,12 @@ struct rf_http_call {
 };
 
 struct rf_http_result {
-    uint16_t      status;        /* 0: there was no answer */
-    uint32_t      retry_after_s; /* 0: the answer has no Retry-After */
-    bool          sent;          /* false: no connection was made, so the server has done nothing */
-    char          etag[128];     /* without its quotes; "": there is none */
+    uint16_t status;         /* 0: there was no answer */
+    uint32_t retry_after_s;  /* 0: the answer has no Retry-After */
+    bool     sent;           /* false: no connection was made, so the server has done nothing */
+    bool     names_replicas; /* it has Ringfort-Replicas, as a node's answer about an item does */
+    uint64_t moved_us;       /* when the request began, or bytes of a body last came or went */
+    char     etag[128];      /* without its quotes; "": there is none */
     struct rf_buf body;
 };
 
@@ -54,6 +58,17 @@ RF_CHECKED struct rf_result rf_http_client_point(struct rf_http_client *client, 
 RF_CHECKED struct rf_result rf_http_client_do(struct rf_http_client     *client,
                                               const struct rf_http_call *call,
                                               struct rf_http_result *result, struct rf_err *error);
+
+/* rf_http_client_do in parts, for a caller with two clients. Nothing is sent outside of rf_http_client_step, which keeps `result` current.
+ * `result` and the call's body are borrowed until rf_http_client_end, and the client must not move until then. */
+void rf_http_client_begin(struct rf_http_client *client, const struct rf_http_call *call,
+                          struct rf_http_result *result);
+/* Does what needs no waiting. False: the request has ended. */
+bool rf_http_client_step(struct rf_http_client *client);
+/* Waits until there is a step to make, or this time is over. */
+void rf_http_client_wait(struct rf_http_client *client, uint64_t most_us);
+/* Also gives up a request that has not ended. Results as of rf_http_client_do. */
+struct rf_result rf_http_client_end(struct rf_http_client *client, struct rf_err *error);
 
 /* A GET whose answer lasts until the server closes the connection. With status 200, `take` gets each piece of the body, and returns
  * whether it wants more. Another answer is in `result`. Results as of rf_http_client_do. */

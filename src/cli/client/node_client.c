@@ -1,34 +1,45 @@
 #include "cli/client/node_client.h"
 
-#include <jansson.h>
-#include <stdio.h>
-
 #include "base/assert.h"
+#include "cli/client/verdict.h"
 #include "cli/term/output.h"
-#include "http/scan.h"
+#include "http/client.h"
 #include "io/clock.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define BACKOFF_MAX_US (4 * SECOND_US)
-#define BRIEF_S 5u                 /* of patience with what seldom ends by itself */
 #define SILENT_US (2 * SECOND_US)  /* of failures before the user hears of them */
 #define NOTICE_US (30 * SECOND_US) /* between such notices */
-
-/* How a try has ended. A later one in this list tells the user more. */
-enum ending {
-    NOT_SENT,
-    NO_ANSWER,
-    PROXY_FAILED,
-    NODE_IS_OUT, /* it says nothing about the cluster */
-    NODE_FAILED,
-    FINAL,
-};
+#define CONNECT_US SECOND_US       /* without a connection, before a second node is tried */
+#define TURN_US 2000u              /* of waiting for one of two open tries */
+#define BYTES_PER_US 4u            /* that a busy node stores at least */
+#define KEY_LIFE_MS 300000u        /* well within the default of limits.idempotency_window */
+#define NEVER UINT64_MAX
 
 struct attempt {
-    struct rf_http_result result;
-    enum ending           ending;
-    uint32_t              patience_s; /* with this kind of failure */
-    struct rf_err         error;
+    struct rf_http_client *http;
+    struct rf_http_result  result;
+    uint32_t               url;
+    bool                   is_open;
+    bool                   asks_region; /* the request itself has not begun */
+};
+
+/* The tries of one request. */
+struct race {
+    struct rf_node_client        *client;
+    const struct rf_node_request *request;
+    struct attempt                attempts[2];
+    struct attempt               *newest, *last; /* to begin, and to end */
+    struct rf_retries             retries;
+    struct rf_try_verdict         best; /* of client->result */
+    uint32_t                      n_tries;
+    uint32_t                      asked_urls;  /* a set, of this round */
+    uint32_t                      astray_urls; /* a set */
+    uint64_t began_ms;    /* by the wall clock, which goes on while the machine sleeps */
+    uint64_t due_us;      /* no try begins earlier; NEVER: none at all */
+    bool     may_overlap; /* two nodes may have the request at once */
+    bool     was_sent;
+    bool     is_refused; /* no further node may get the request */
 };
 
 struct rf_result rf_node_client_init(struct rf_node_client *client, struct rf_http_access access,
@@ -47,102 +58,31 @@ struct rf_result rf_node_client_init(struct rf_node_client *client, struct rf_ht
 void rf_node_client_fini(struct rf_node_client *client)
 {
     rf_http_client_fini(&client->http);
+    rf_http_client_fini(&client->second);
     rf_buf_fini(&client->result.body);
-}
-
-/* ---- One try -------------------------------------------------------------------------------- */
-
-static bool is_json_object(struct rf_slice body)
-{
-    struct rf_scan scan = rf_scan_of(body), first = scan;
-    return rf_scan_take(&first, '{') && rf_scan_value(&scan);
-}
-
-static bool has(const json_t *problem, const char *name, const char *text)
-{
-    const char *found = json_string_value(json_object_get(problem, name));
-    return found != NULL && strcmp(found, text) == 0;
-}
-
-static bool has_code(const json_t *problem, enum rf_rc rc)
-{
-    return has(problem, "code", rf_rc_code(rc));
-}
-
-static void judge_failure(struct rf_node_client *client, const struct rf_node_request *request,
-                          struct attempt *attempt)
-{
-    const struct rf_buf *body = &attempt->result.body;
-    uint16_t             status = attempt->result.status;
-    json_t     *problem = json_loadb((const char *)body->data, body->size, JSON_ALLOW_NUL, NULL);
-    const char *detail = NULL, *code = NULL;
-    bool        is_of_node = json_unpack(problem, "{ssss}", "detail", &detail, "code", &code) == 0;
-    bool        is_early = request->needs_new_table && (status == 404 || status == 409);
-    bool        is_out = has_code(problem, RF_STARTING) || has_code(problem, RF_DRAINING) ||
-                  has_code(problem, RF_NODE_LEFT);
-    bool lasts = status == 500 || status == 507 || has_code(problem, RF_PLUGIN_OFF) ||
-                 has_code(problem, RF_TABLE_RESTORING);
-    if (is_of_node) {
-        rf_err_set(&attempt->error, RF_IO_ERROR, "%s (%s)", detail, code);
-    } else {
-        rf_err_set(&attempt->error, RF_IO_ERROR,
-                   "the answer of %s (status %u) is not that of a node", client->http.address,
-                   status);
-    }
-    if (status >= 500 || status == 408 || status == 429 || is_early) {
-        attempt->ending = !is_of_node ? PROXY_FAILED : is_out ? NODE_IS_OUT : NODE_FAILED;
-    }
-    if (is_early || (lasts && attempt->patience_s > BRIEF_S)) {
-        attempt->patience_s = BRIEF_S;
-    }
-    /* A proxy may have passed the request on. */
-    client->is_in_doubt |=
-        has(problem, "write_outcome", "unknown") ||
-        (status >= 500 && !is_of_node && !has(problem, "write_outcome", "not_applied"));
-    json_decref(problem);
-}
-
-static void try_once(struct rf_node_client *client, const struct rf_node_request *request,
-                     struct attempt *attempt)
-{
-    struct rf_http_result *result = &attempt->result;
-    bool (*is_whole)(struct rf_slice body) =
-        request->is_whole != NULL ? request->is_whole : is_json_object;
-    attempt->error.text[0] = 0;
-    if (rf_ok(rf_http_client_do(&client->http, &request->call, result, &attempt->error)) &&
-        result->status <= 300 && !request->call.gets_bytes &&
-        !is_whole(rf_buf_slice(&result->body))) {
-        rf_err_set(&attempt->error, RF_IO_ERROR,
-                   "the answer of %s is incomplete, or not that of a node", client->http.address);
-        result->status = 0;
-    }
-    attempt->ending = result->status != 0 ? FINAL : result->sent ? NO_ANSWER : NOT_SENT;
-    attempt->patience_s = client->policy.patience_s;
-    client->was_answered |= result->status != 0;
-    client->is_in_doubt |= attempt->ending == NO_ANSWER;
-    if (result->status > 300) {
-        judge_failure(client, request, attempt);
-    }
-}
-
-/* The two buffers change places, so that no body is copied. */
-static void keep(struct rf_node_client *client, struct attempt *attempt)
-{
-    struct rf_buf spare = client->result.body;
-    client->result = attempt->result;
-    attempt->result.body = spare;
-    client->error = attempt->error;
 }
 
 /* ---- Between tries -------------------------------------------------------------------------- */
 
-static void go_to_next_node(struct rf_node_client *client)
+static uint64_t least(uint64_t a, uint64_t b)
 {
-    struct rf_err error;
+    return a < b ? a : b;
+}
+
+static uint64_t deadline_of(const struct rf_node_client *client)
+{
+    return client->http.deadline_us == 0 ? NEVER : client->http.deadline_us;
+}
+
+static uint64_t time_until(uint64_t then_us)
+{
+    uint64_t now_us = rf_clock_now().mono_us;
+    return then_us > now_us ? then_us - now_us : 0;
+}
+
+void rf_node_client_move_on(struct rf_node_client *client)
+{
     client->url_at = (client->url_at + 1) % client->n_urls;
-    struct rf_result pointed =
-        rf_http_client_point(&client->http, client->urls[client->url_at], &error);
-    rf_assert(rf_ok(pointed)); /* rf_node_client_init has checked it */
 }
 
 /* The threads of a command fail for the same reason, so one of them tells it. */
@@ -162,78 +102,322 @@ static void tell_of_wait(const char *why, uint64_t left_us)
     }
 }
 
-static bool wait_for_limit(struct rf_node_client *client, struct rf_retries *retries)
+/* These two return when the pause ends, or NEVER. */
+static uint64_t plan_for_limit(const struct rf_node_client *client, struct rf_retries *retries)
 {
     static atomic_flag is_told = ATOMIC_FLAG_INIT;
-    if (!client->policy.waits_for_limits) {
-        return false;
+    if (!client->policy.waits_for_limits && client->policy.tries == 0) {
+        return NEVER;
     }
-    if (!atomic_flag_test_and_set(&is_told)) {
+    if (client->policy.waits_for_limits && !atomic_flag_test_and_set(&is_told)) {
         rf_notice("a limit of requests per second slows the transfer down");
     }
-    return rf_pause(rf_backoff_us(++retries->pauses, client->result.retry_after_s, BACKOFF_MAX_US),
-                    client->stop);
+    return rf_clock_now().mono_us +
+           rf_backoff_us(++retries->pauses, client->result.retry_after_s, BACKOFF_MAX_US);
 }
 
-static bool wait_for_round(struct rf_node_client *client, struct rf_retries *retries,
+static uint64_t plan_round(const struct rf_node_client *client, struct rf_retries *retries,
                            uint32_t patience_s)
 {
     uint64_t now_us = rf_clock_now().mono_us;
     retries->began_us = retries->began_us == 0 ? now_us : retries->began_us;
-    uint64_t end_us = retries->began_us + (client->was_answered ? patience_s * SECOND_US : 0);
-    uint64_t left_us = end_us > now_us ? end_us - now_us : 0;
+    uint64_t left_us =
+        time_until(retries->began_us + (client->was_answered ? patience_s * SECOND_US : 0));
     if (++retries->rounds >= client->policy.rounds && left_us == 0) {
-        return false;
+        return NEVER;
     }
     if (client->error.text[0] != 0 && now_us >= retries->began_us + SILENT_US) {
         tell_of_wait(client->error.text, left_us);
     }
     uint64_t pause_us =
         rf_backoff_us(++retries->pauses, client->result.retry_after_s, BACKOFF_MAX_US);
-    go_to_next_node(client);
-    return rf_pause(left_us != 0 && left_us < pause_us ? left_us : pause_us, client->stop);
+    return now_us + (left_us != 0 ? least(left_us, pause_us) : pause_us);
 }
 
 bool rf_node_client_pause(struct rf_node_client *client, struct rf_retries *retries,
                           bool is_limited)
 {
-    return is_limited ? wait_for_limit(client, retries)
-                      : wait_for_round(client, retries, client->policy.patience_s);
+    uint64_t due_us = is_limited ? plan_for_limit(client, retries)
+                                 : plan_round(client, retries, client->policy.patience_s);
+    if (!is_limited) {
+        rf_node_client_move_on(client);
+    }
+    return due_us < deadline_of(client) && rf_pause(time_until(due_us), client->stop);
+}
+
+/* ---- The next try --------------------------------------------------------------------------- */
+
+static struct attempt *other_than(struct race *race, const struct attempt *attempt)
+{
+    return &race->attempts[attempt == race->attempts];
+}
+
+static bool has_sent(const struct attempt *attempt)
+{
+    return attempt->is_open && !attempt->asks_region && attempt->result.sent;
+}
+
+/* RF_URLS_MAX: this round has none left. */
+static uint32_t next_url(const struct race *race)
+{
+    const struct rf_node_client *client = race->client;
+    uint32_t                     taken = race->asked_urls | race->astray_urls | client->far_urls;
+    for (int i = 0; i < 2; i++) {
+        taken |= (uint32_t)race->attempts[i].is_open << race->attempts[i].url;
+    }
+    for (uint32_t i = 0; i < client->n_urls; i++) {
+        uint32_t url = (client->url_at + i) % client->n_urls;
+        if ((taken & 1u << url) == 0) {
+            return url;
+        }
+    }
+    return RF_URLS_MAX;
+}
+
+/* When an open try gets a second one beside it. */
+static uint64_t late_at(const struct race *race, const struct attempt *attempt)
+{
+    uint64_t late_us = race->client->policy.late_ms * UINT64_C(1000);
+    if (!has_sent(attempt)) {
+        return attempt->result.moved_us + (race->request->is_for_item ? late_us : CONNECT_US);
+    }
+    return race->may_overlap
+               ? attempt->result.moved_us + late_us +
+                     (race->request->call.body.size + attempt->result.body.size) / BYTES_PER_US
+               : NEVER;
+}
+
+/* When the next try begins, unless an open one ends before. */
+static uint64_t next_try_at(struct race *race)
+{
+    const struct rf_node_client *client = race->client;
+    const struct attempt        *open = &race->attempts[race->attempts[1].is_open];
+    if (other_than(race, open)->is_open ||
+        (client->policy.tries != 0 && race->n_tries >= client->policy.tries) ||
+        next_url(race) == RF_URLS_MAX || !rf_pause(0, client->stop)) {
+        return NEVER;
+    }
+    if (race->request->is_for_item && race->was_sent &&
+        rf_clock_now().wall_ms > race->began_ms + KEY_LIFE_MS) {
+        return NEVER;
+    }
+    uint64_t at_us = open->is_open ? late_at(race, open) : 0;
+    at_us = at_us > race->due_us ? at_us : race->due_us;
+    return at_us < deadline_of(client) && time_until(deadline_of(client)) != 0 ? at_us : NEVER;
+}
+
+static void begin_try(struct race *race)
+{
+    struct rf_node_client *client = race->client;
+    struct attempt        *attempt = &race->attempts[race->attempts[0].is_open];
+    struct rf_buf          target = {0};
+    struct rf_err          error;
+    uint32_t               url = next_url(race);
+    rf_assert(url < RF_URLS_MAX);
+    struct rf_result pointed = rf_http_client_point(attempt->http, client->urls[url], &error);
+    rf_assert(rf_ok(pointed)); /* rf_node_client_init has checked it */
+    attempt->url = client->url_at = url;
+    attempt->is_open = true;
+    attempt->asks_region =
+        client->table != NULL && url != 0 && (client->near_urls & 1u << url) == 0;
+    race->asked_urls |= 1u << url;
+    race->n_tries++;
+    race->newest = attempt;
+    if (!attempt->asks_region) {
+        rf_http_client_begin(attempt->http, &race->request->call, &attempt->result);
+        return;
+    }
+    rf_buf_append_str(&target, "/api/v1/ring?table=");
+    rf_http_encode(&target, rf_slice_str(client->table));
+    rf_buf_append(&target, "", 1);
+    struct rf_http_call ring = {.method = "GET",
+                                .target = target.failed ? "/" : (const char *)target.data};
+    rf_http_client_begin(attempt->http, &ring, &attempt->result);
+    rf_buf_fini(&target);
+}
+
+/* ---- The end of a try ----------------------------------------------------------------------- */
+
+/* Gives it up, as if it had not begun. */
+static void withdraw(struct race *race, struct attempt *attempt)
+{
+    struct rf_err error;
+    (void)rf_http_client_end(attempt->http, &error);
+    attempt->is_open = false;
+    race->asked_urls &= ~(1u << attempt->url);
+    race->n_tries--;
+}
+
+static void end_round(struct race *race)
+{
+    struct rf_node_client *client = race->client;
+    race->asked_urls = 0;
+    rf_node_client_move_on(client);
+    if (client->policy.tries != 0 && race->was_sent) {
+        race->retries.rounds++;
+        race->due_us =
+            rf_clock_now().mono_us + rf_backoff_us(++race->retries.pauses, 0, BACKOFF_MAX_US) / 2;
+    } else {
+        race->due_us = plan_round(client, &race->retries, race->best.patience_s);
+    }
+}
+
+/* Goes on with the next node, or the next round. @param why for a notice; may be NULL */
+static void go_on(struct race *race, const char *why)
+{
+    const struct rf_node_client *client = race->client;
+    uint32_t                     url = next_url(race);
+    char                         address[sizeof(client->http.address)];
+    if (race->due_us == NEVER || !rf_pause(0, client->stop)) {
+        return;
+    }
+    if (url == RF_URLS_MAX) {
+        end_round(race);
+    } else if (why != NULL && !client->policy.is_quiet && race->retries.rounds == 0 &&
+               next_try_at(race) != NEVER &&
+               rf_http_url_address(client->urls[url], "https://", address)) {
+        rf_notice("%s; trying %s", why, address);
+    }
+}
+
+/* A node that may be in another region stands in for one that has failed, but not for one that is only late. */
+static void take_region(struct race *race, struct attempt *attempt)
+{
+    struct rf_node_client *client = race->client;
+    enum rf_try_region     region = rf_try_judge_region(&attempt->result, client->urls[0]);
+    if (region == RF_TRY_FAR) {
+        client->far_urls |= 1u << attempt->url;
+        race->n_tries--;
+        go_on(race, NULL);
+        return;
+    }
+    client->near_urls |= (uint32_t)(region == RF_TRY_NEAR) << attempt->url;
+    race->may_overlap &= region == RF_TRY_NEAR;
+    attempt->is_open = true;
+    attempt->asks_region = false;
+    rf_http_client_begin(attempt->http, &race->request->call, &attempt->result);
+}
+
+/* The two buffers change places, so that no body is copied. */
+static void keep(struct rf_node_client *client, struct attempt *attempt, const struct rf_err *error)
+{
+    struct rf_buf spare = client->result.body;
+    client->result = attempt->result;
+    attempt->result.body = spare;
+    client->error = *error;
+}
+
+static void end_try(struct race *race, struct attempt *attempt)
+{
+    struct rf_node_client        *client = race->client;
+    const struct rf_node_request *request = race->request;
+    struct rf_err                 error = {0};
+    attempt->is_open = false;
+    if (rf_ok(rf_http_client_end(attempt->http, &error)) && attempt->asks_region) {
+        take_region(race, attempt);
+        return;
+    }
+    attempt->result.sent &= !attempt->asks_region;
+    struct rf_try_verdict verdict = rf_try_judge(
+        request, attempt->http->address, client->policy.patience_s, &attempt->result, &error);
+    uint16_t status = attempt->result.status;
+    bool     is_limited = status == 429 && race->due_us != NEVER;
+    race->last = attempt;
+    race->astray_urls |= (uint32_t)verdict.is_astray << attempt->url;
+    client->was_answered |= status != 0;
+    client->is_in_doubt =
+        verdict.ending != RF_TRY_DECIDED && (client->is_in_doubt || verdict.is_in_doubt);
+    if (verdict.ending >= race->best.ending || is_limited) {
+        keep(client, attempt, &error);
+        race->best = verdict;
+        /* A limit that is over explains nothing. */
+        race->best.ending = is_limited ? RF_TRY_NOT_SENT : verdict.ending;
+    }
+    if (verdict.ending >= RF_TRY_REFUSED || !(request->is_repeatable || verdict.is_harmless) ||
+        (request->is_for_member && status == 504)) {
+        race->due_us = NEVER;
+        race->is_refused = true;
+    } else if (is_limited) {
+        race->asked_urls &= ~(1u << attempt->url);
+        client->url_at = attempt->url;
+        race->due_us = plan_for_limit(client, &race->retries);
+    } else {
+        go_on(race, error.text);
+    }
 }
 
 /* ---- A request ------------------------------------------------------------------------------ */
 
-bool rf_node_client_send(struct rf_node_client *client, const struct rf_node_request *request)
+/* Of two tries that must not overlap, only the first to connect is sent. */
+static bool is_needless(struct race *race, const struct attempt *attempt)
 {
-    struct rf_retries retries = {.began_us = rf_clock_now().mono_us};
-    struct attempt    attempt = {.result.body = client->result.body};
-    enum ending       best = NOT_SENT;
-    uint32_t          patience_s = 0, failures = 0;
-    client->result = (struct rf_http_result){0};
-    client->is_in_doubt = false;
-    for (bool goes_on = true; goes_on;) {
-        try_once(client, request, &attempt);
-        bool is_limited = attempt.result.status == 429;
-        if (attempt.ending >= best || is_limited) {
-            keep(client, &attempt);
-            best =
-                is_limited ? NOT_SENT : attempt.ending; /* a limit that is over explains nothing */
-            patience_s = attempt.patience_s;
+    return race->best.ending == RF_TRY_DECIDED ||
+           (!has_sent(attempt) &&
+            (race->is_refused || (!race->may_overlap && has_sent(other_than(race, attempt)))));
+}
+
+/* False: nothing has ended. */
+static bool step(struct race *race, struct attempt *attempt)
+{
+    if (!attempt->is_open) {
+        return false;
+    }
+    if (is_needless(race, attempt)) {
+        withdraw(race, attempt);
+        return true;
+    }
+    bool has_ended = !rf_http_client_step(attempt->http);
+    race->was_sent |= has_sent(attempt);
+    if (has_ended) {
+        end_try(race, attempt);
+    }
+    return has_ended;
+}
+
+static void run_race(struct race *race)
+{
+    begin_try(race);
+    for (;;) {
+        if (step(race, &race->attempts[0]) || step(race, &race->attempts[1])) {
+            continue;
         }
-        if (attempt.ending == FINAL || (attempt.ending != NOT_SENT && !request->is_repeatable) ||
-            !rf_pause(0, client->stop)) {
-            goes_on = false;
-        } else if (is_limited) {
-            goes_on = wait_for_limit(client, &retries);
-        } else if (++failures % client->n_urls == 0) {
-            goes_on = wait_for_round(client, &retries, patience_s);
-        } else {
-            go_to_next_node(client);
-            if (!client->policy.is_quiet && retries.rounds == 0) {
-                rf_notice("%s; trying %s", attempt.error.text, client->http.address);
-            }
+        uint64_t        at_us = next_try_at(race);
+        uint64_t        wait_us = time_until(least(at_us, deadline_of(race->client)));
+        struct attempt *open =
+            race->newest->is_open ? race->newest : other_than(race, race->newest);
+        if (time_until(at_us) == 0) {
+            begin_try(race);
+        } else if (open->is_open) {
+            rf_http_client_wait(
+                open->http, other_than(race, open)->is_open ? least(wait_us, TURN_US) : wait_us);
+        } else if (at_us == NEVER || !rf_pause(wait_us, race->client->stop)) {
+            return;
         }
     }
-    rf_buf_fini(&attempt.result.body);
+}
+
+bool rf_node_client_send(struct rf_node_client *client, const struct rf_node_request *request)
+{
+    struct rf_http_client second = client->http; /* the same settings, and its own connections */
+    second.curl = client->second.curl;
+    second.multi = client->second.multi;
+    struct race race = {
+        .client = client,
+        .request = request,
+        .attempts = {{.http = &client->http, .result.body = client->result.body},
+                     {.http = &second}},
+        .retries.began_us = rf_clock_now().mono_us,
+        .began_ms = rf_clock_now().wall_ms,
+        .may_overlap = request->is_repeatable && !request->is_serial && client->policy.late_ms != 0,
+    };
+    race.last = &race.attempts[0];
+    client->result = (struct rf_http_result){0};
+    client->is_in_doubt = false;
+    run_race(&race);
+    client->url_at = race.last->url;
+    client->second = *other_than(&race, race.last)->http;
+    client->http = *race.last->http;
+    rf_buf_fini(&race.attempts[0].result.body);
+    rf_buf_fini(&race.attempts[1].result.body);
     return client->result.status != 0;
 }

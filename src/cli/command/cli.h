@@ -16,8 +16,6 @@
 #define RF_EXIT_USAGE 64
 #define RF_EXIT_UNAVAILABLE 69
 
-#define RF_URLS_MAX 32
-
 struct rf_cli {
     char **words; /* behind the command's name */
     int    n_words;
@@ -31,6 +29,9 @@ struct rf_cli {
     const char *token_fault;      /* why the token cannot be sent; NULL: it can */
     bool        has_token_option; /* even an empty one overrules the environment */
     uint32_t    timeout_ms;       /* for an answer; 0: the usual time */
+    long        tries;            /* 0: not given */
+    uint32_t    late_ms;          /* 0: not given */
+    uint64_t    deadline_us;      /* by the monotonic clock; 0: none */
 
     bool help, version, confirm, yes, json;
     bool

@@ -7,6 +7,8 @@
 #include "http/json.h"
 
 #define TIMEOUT_MS 10000u
+#define TRIES 5u     /* as the clients make */
+#define LATE_MS 100u /* as a client waits before it knows its cluster */
 #define POLL_US 200000u
 
 void rf_target_add(struct rf_buf *target, const char *before, const char *value)
@@ -27,12 +29,14 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32
         return rf_err_set(&client->error, RF_INVALID_VALUE, "%s", cli->token_fault);
     }
     struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key};
-    return rf_node_client_init(client, access, timeout_ms);
+    RF_TRY(rf_node_client_init(client, access, timeout_ms));
+    client->http.deadline_us = cli->deadline_us;
+    return rf_result(RF_OK);
 }
 
 /* ---- One request -------------------------------------------------------------------------- */
 
-int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error)
+static int print_no_answer(const struct rf_cli *cli, const struct rf_err *error, bool is_unknown)
 {
     rf_notice("%s%s", error->text,
               cli->ca == NULL && strstr(error->text, "certificate") != NULL
@@ -43,6 +47,9 @@ int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error)
         rf_json_open(&text, NULL, "{");
         rf_json_text(&text, "title", "No answer");
         rf_json_text(&text, "detail", error->text);
+        if (is_unknown) {
+            rf_json_text(&text, "write_outcome", "unknown");
+        }
         rf_json_close(&text, "}");
         printf("%.*s\n", (int)text.size, (const char *)text.data);
         rf_buf_fini(&text);
@@ -50,13 +57,27 @@ int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error)
     return error->rc == RF_IO_ERROR ? RF_EXIT_UNAVAILABLE : RF_EXIT_USAGE;
 }
 
+int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error)
+{
+    return print_no_answer(cli, error, false);
+}
+
+static bool is_of_node(json_t *problem)
+{
+    return strncmp(rf_cli_text(problem, "code"), "RF-", 3) == 0;
+}
+
 /* The "not_applied" of one node does not hold for a write that another node may have performed. */
 static void mark_unknown(struct rf_http_result *result)
 {
     json_t *root = rf_cli_parse(result);
-    char   *text = json_object_set_new(root, "write_outcome", json_string("unknown")) == 0
-                       ? json_dumps(root, JSON_COMPACT)
-                       : NULL;
+    if (!json_is_object(root)) { /* a proxy's page */
+        json_decref(root);
+        root = json_pack("{ss,si}", "title", "No answer", "status", result->status);
+    }
+    char *text = json_object_set_new(root, "write_outcome", json_string("unknown")) == 0
+                     ? json_dumps(root, JSON_COMPACT)
+                     : NULL;
     if (text != NULL) {
         rf_buf_clear(&result->body);
         rf_buf_append_str(&result->body, text);
@@ -65,10 +86,17 @@ static void mark_unknown(struct rf_http_result *result)
     json_decref(root);
 }
 
+static bool is_touch(const struct rf_http_call *call)
+{
+    return strcmp(call->method, "PATCH") == 0 && call->body.size == 0;
+}
+
 static void warn_unknown(const struct rf_http_call *call)
 {
     const char *key = call->idempotency_key;
-    if (strcmp(call->method, "PATCH") == 0) {
+    if (is_touch(call)) {
+        rf_notice("the expiry may have changed, or may still do so");
+    } else if (key == NULL && strcmp(call->method, "PATCH") == 0) {
         rf_notice(
             "the update may have taken effect, or may still do so although a read does not show it; a repeat may count twice");
     } else if (key == NULL) {
@@ -80,35 +108,93 @@ static void warn_unknown(const struct rf_http_call *call)
     }
 }
 
-int rf_cli_send(struct rf_cli *cli, const struct rf_http_call *call, struct rf_http_result *result)
+static bool is_read(const struct rf_http_call *call)
 {
-    struct rf_node_client  client;
-    bool                   read = strcmp(call->method, "GET") == 0;
-    struct rf_node_request request = {.call = *call,
-                                      .is_repeatable = read || call->idempotency_key != NULL};
-    struct rf_result       made = rf_cli_client(
-              cli, cli->url_at, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms, &client);
-    if (!rf_ok(made)) {
-        return rf_cli_no_answer(cli, &client.error);
-    }
-    int code =
-        rf_node_client_send(&client, &request) ? RF_EXIT_OK : rf_cli_no_answer(cli, &client.error);
+    return strcmp(call->method, "GET") == 0;
+}
+
+/* Hands the answer over, and frees the client. Returns the exit code. */
+static int conclude(struct rf_cli *cli, struct rf_node_client *client,
+                    const struct rf_http_call *call, bool is_answered,
+                    struct rf_http_result *result)
+{
+    bool is_unknown = client->is_in_doubt && !is_read(call);
+    int  code = is_answered ? RF_EXIT_OK : print_no_answer(cli, &client->error, is_unknown);
     struct rf_http_result former = *result;
-    *result = client.result;
-    client.result = former;
-    if (client.is_in_doubt && !read && result->status / 100 != 2) {
+    *result = client->result;
+    client->result = former;
+    if (is_unknown) {
         warn_unknown(call);
         mark_unknown(result);
     }
-    cli->url_at = client.url_at;
-    rf_node_client_fini(&client);
+    cli->url_at = client->url_at;
+    rf_node_client_fini(client);
     return code;
 }
 
 int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
                    struct rf_http_result *result)
 {
-    return rf_cli_send(cli, &(struct rf_http_call){method, target, .body = body}, result);
+    struct rf_node_client  client;
+    struct rf_http_call    call = {method, target, .body = body};
+    struct rf_node_request request = {.call = call, .is_repeatable = is_read(&call)};
+    if (!rf_ok(rf_cli_client(cli, cli->url_at, cli->timeout_ms == 0 ? TIMEOUT_MS : cli->timeout_ms,
+                             &client))) {
+        return rf_cli_no_answer(cli, &client.error);
+    }
+    return conclude(cli, &client, &call, rf_node_client_send(&client, &request), result);
+}
+
+/* Without a key, a late touch could change the expiry of a later write. So it is not sent twice merely for being late. */
+static bool send_for_item(struct rf_node_client *client, const struct rf_http_call *call)
+{
+    bool                   is_safe = is_read(call) || call->idempotency_key != NULL;
+    struct rf_node_request request = {.call = *call,
+                                      .is_for_item = true,
+                                      .is_serial = !is_safe,
+                                      .is_repeatable =
+                                          is_safe || (is_touch(call) && call->if_match == NULL)};
+    return rf_node_client_send(client, &request);
+}
+
+/* While a member runs 0.3.0 or earlier, updates and conditions take no key. */
+static bool refuses_key(const struct rf_http_result *result)
+{
+    json_t *problem = result->status == 400 ? rf_cli_parse(result) : NULL;
+    bool    refuses = rf_cli_is(problem, "code", "RF-BAD-REQUEST") &&
+                   strstr(rf_cli_text(problem, "detail"), "Idempotency-Key") != NULL;
+    json_decref(problem);
+    return refuses;
+}
+
+int rf_cli_send_item(struct rf_cli *cli, const char *table, struct rf_http_call call,
+                     bool makes_key, struct rf_http_result *result)
+{
+    struct rf_node_client client;
+    char                  key[24];
+    uint64_t              random = 0;
+    if (makes_key && call.idempotency_key == NULL) {
+        if (!rf_cli_random(&random)) {
+            return RF_EXIT_FAILED;
+        }
+        snprintf(key, sizeof(key), "cli-%016llx", (unsigned long long)random);
+        call.idempotency_key = key;
+    }
+    if (!rf_ok(rf_cli_client(cli, cli->url_at, TIMEOUT_MS, &client))) {
+        return rf_cli_no_answer(cli, &client.error);
+    }
+    client.table = table;
+    client.policy = (struct rf_retry_policy){.rounds = (uint32_t)cli->tries,
+                                             .tries = cli->tries != 0         ? (uint32_t)cli->tries
+                                                      : client.n_urls > TRIES ? client.n_urls
+                                                                              : TRIES,
+                                             .late_ms = cli->late_ms != 0 ? cli->late_ms : LATE_MS};
+    bool is_answered = send_for_item(&client, &call);
+    if (call.idempotency_key == key && refuses_key(&client.result)) {
+        call.idempotency_key = NULL;
+        is_answered = client.is_in_doubt || send_for_item(&client, &call);
+    }
+    return conclude(cli, &client, &call, is_answered, result);
 }
 
 json_t *rf_cli_parse(const struct rf_http_result *result)
@@ -160,8 +246,9 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
         fputs("  the token comes from --token-file or RINGFORT_TOKEN, or from the profile\n",
               stderr);
     }
+    bool is_absent = result->status == 404 && is_of_node(root);
     json_decref(root);
-    return result->status == 404 ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
+    return is_absent ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
 }
 
 static int ask(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,

@@ -6,6 +6,7 @@
 #include "cli/command/json.h"
 #include "http/client.h"
 
+#define RF_ITEM_OPTIONS " deadline tries late-after" /* of commands that use rf_cli_send_item */
 #define RF_POLLS_PER_LINE 10u /* of progress, which so comes every two seconds */
 
 /* Appends `before` and the percent-encoded value, unless that is NULL. */
@@ -20,8 +21,11 @@ int rf_cli_no_answer(const struct rf_cli *cli, const struct rf_err *error);
 /* Sends one request. Returns 0 with the result, or prints what went wrong and returns an exit code. */
 int rf_cli_request(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
                    struct rf_http_result *result);
-/* The same with conditions or an idempotency key. */
-int rf_cli_send(struct rf_cli *cli, const struct rf_http_call *call, struct rf_http_result *result);
+/* The same for one item, with the retries of the clients (docs/clients.md).
+ * @param table NULL: no `local` table takes this request, so any region may get it
+ * @param makes_key a call without an idempotency key gets one, if the cluster takes it */
+int rf_cli_send_item(struct rf_cli *cli, const char *table, struct rf_http_call call,
+                     bool makes_key, struct rf_http_result *result);
 /* Asks for `target` again and again, while the status is 200 and `goes_on` says so; that also shows the progress. Results as of
  * rf_cli_request, for the last answer. @param n counts the answers from 1 on */
 int rf_cli_poll(struct rf_cli *cli, const char *target, bool (*goes_on)(json_t *answer, unsigned n),

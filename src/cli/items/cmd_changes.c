@@ -47,7 +47,7 @@ struct feed {
 static int read_ring(struct feed *feed)
 {
     struct rf_node_client *client = &feed->transfer.client;
-    size_t                 i = 0;
+    size_t                 i = 0, n_alive = 0;
     json_t                *member = NULL;
     int                    code = rf_transfer_ask_ring(&feed->transfer, feed->items.table);
     if (code != RF_EXIT_OK || client->result.status != 200) {
@@ -58,7 +58,12 @@ static int read_ring(struct feed *feed)
     json_array_foreach (json_object_get(ring, "nodes"), i, member) {
         if (!rf_cli_is(member, "state", "left")) {
             json_object_set(feed->members, rf_cli_text(member, "id"), member);
+            n_alive += rf_cli_is_true(member, "alive");
         }
+    }
+    if (2 * n_alive <
+        json_object_size(feed->members)) { /* a node that is cut off sees no changes */
+        rf_node_client_move_on(client);
     }
     feed->items.n_replicas = rf_cli_integer(ring, "n");
     snprintf(feed->local_to, sizeof(feed->local_to), "%s", rf_cli_text_or_empty(ring, "local_to"));
@@ -89,10 +94,16 @@ static bool ask_for_log(struct feed *feed, json_t *member, const char *position,
     rf_buf_printf(&target, "&newer_than=%lld", horizon);
     rf_buf_append(&target, "", 1);
     struct rf_node_request request = {
-        .call = {.method = "GET", .target = (const char *)target.data}, .is_repeatable = true};
-    client->policy = (struct rf_retry_policy){.waits_for_limits = true, .is_quiet = true};
+        .call = {.method = "GET", .target = (const char *)target.data},
+        .is_repeatable = true,
+        .is_for_member = true};
+    client->policy = (struct rf_retry_policy){
+        .late_ms = policy.late_ms, .waits_for_limits = true, .is_quiet = true};
     bool is_answered = !target.failed && rf_node_client_send(client, &request);
     client->policy = policy;
+    if (client->result.status == 504) { /* it may be the node that is cut off */
+        rf_node_client_move_on(client);
+    }
     rf_buf_fini(&target);
     return is_answered;
 }
@@ -281,11 +292,12 @@ static int run_changes(struct rf_cli *cli)
                    : RF_EXIT_FAILED;
     if (code == RF_EXIT_OK) {
         rf_transfer_set_interactive(&feed.transfer);
+        feed.transfer.client.table = options.table == NULL ? "default" : options.table;
+        feed.transfer.client.policy.late_ms = RF_TRANSFER_LATE_MS;
         feed.members = json_object();
-        feed.items =
-            (struct rf_feed_items){.transfer = &feed.transfer,
-                                   .table = options.table == NULL ? "default" : options.table,
-                                   .readable = options.readable};
+        feed.items = (struct rf_feed_items){.transfer = &feed.transfer,
+                                            .table = feed.transfer.client.table,
+                                            .readable = options.readable};
         code = follow(&feed);
         rf_feed_items_forget(&feed.items);
         json_decref(feed.members);

@@ -102,8 +102,13 @@ bool rf_cli_add_key(const struct rf_cli *cli, const char *key_file, struct rf_bu
     return name != NULL;
 }
 
-/* With several URLs a write gets an idempotency key, so that it counts once when a second node gets it. A write with a condition
- * cannot have one, and one with --w gets none, because it would need a majority of the replicas. */
+static const char *table_name(void)
+{
+    return options.table == NULL ? "default" : options.table;
+}
+
+/* A write with an idempotency key needs a majority of the replicas, as a condition does anyway. So a plain one gets none with --w, nor
+ * with a single URL unless --tries asks for retries. */
 static int send_write(struct rf_cli *cli, const char *method, const char *target,
                       struct rf_slice body, struct rf_http_result *result)
 {
@@ -113,17 +118,10 @@ static int send_write(struct rf_cli *cli, const char *method, const char *target
                                 .idempotency_key = options.idempotency_key,
                                 .if_match = options.if_match,
                                 .if_none_match = options.if_none_match};
-    char                key[24];
-    uint64_t            random = 0;
-    if (cli->n_urls + cli->n_spare_urls > 1 && options.w == 0 && options.idempotency_key == NULL &&
-        options.if_match == NULL && options.if_none_match == NULL) {
-        if (!rf_cli_random(&random)) {
-            return RF_EXIT_FAILED;
-        }
-        snprintf(key, sizeof(key), "cli-%016llx", (unsigned long long)random);
-        call.idempotency_key = key;
-    }
-    return rf_cli_send(cli, &call, result);
+    bool                has_condition = options.if_match != NULL || options.if_none_match != NULL;
+    bool                wants_retries = cli->n_urls + cli->n_spare_urls > 1 || cli->tries > 1;
+    return rf_cli_send_item(cli, has_condition ? NULL : table_name(), call,
+                            has_condition || (wants_retries && options.w == 0), result);
 }
 
 static int finish(struct rf_cli *cli, int code, uint16_t expected, struct rf_http_result *result,
@@ -193,7 +191,7 @@ static int run_put(struct rf_cli *cli)
 RF_COMMAND(put, .name = "put", .words = {"KEY VALUE", 2, 2}, .asks = RF_ANY_NODE, .run = run_put,
            .options = option_table,
            .takes = "table ttl w explain idempotency-key context if-match if-none-match key-file "
-                    "value-file",
+                    "value-file" RF_ITEM_OPTIONS,
            .help = "store a value; '-' reads it from standard input",
            .example = "put greeting hello --ttl 3600");
 
@@ -266,7 +264,8 @@ static int run_get(struct rf_cli *cli)
         rf_buf_append_str(&target, "&consistency=strong");
     }
     rf_buf_append(&target, "", 1);
-    int code = rf_cli_request(cli, "GET", (const char *)target.data, rf_slice(NULL, 0), &result);
+    struct rf_http_call call = {.method = "GET", .target = (const char *)target.data};
+    int                 code = rf_cli_send_item(cli, table_name(), call, false, &result);
     rf_buf_fini(&target);
     bool   found = code == RF_EXIT_OK && (result.status == 200 || result.status == 300);
     size_t n = found && !cli->json ? print_item(&result, options.raw) : 1;
@@ -275,15 +274,16 @@ static int run_get(struct rf_cli *cli)
 }
 
 RF_COMMAND(get, .name = "get", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_get,
-           .options = option_table, .takes = "table strong explain raw key-file",
+           .options = option_table, .takes = "table strong explain raw key-file" RF_ITEM_OPTIONS,
            .help = "print a value", .example = "get greeting --strong");
 
 static int delete_prefix(struct rf_cli *cli)
 {
     if (options.explain || options.idempotency_key != NULL || options.context != NULL ||
-        options.if_match != NULL || options.if_none_match != NULL) {
+        options.if_match != NULL || options.if_none_match != NULL || cli->tries != 0 ||
+        cli->late_ms != 0) {
         rf_notice(
-            "--explain, --idempotency-key, --context and conditions are for one KEY, not for --prefix");
+            "--tries, --late-after, --explain, --idempotency-key, --context and conditions are for one KEY, not for --prefix");
         return RF_EXIT_USAGE;
     }
     return rf_cli_delete_prefix(cli, options.table, options.prefix, options.w);
@@ -308,5 +308,6 @@ static int run_del(struct rf_cli *cli)
 RF_COMMAND(
     del, .name = "del", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_del,
     .options = option_table,
-    .takes = "table w explain idempotency-key context if-match if-none-match key-file prefix yes",
+    .takes =
+        "table w explain idempotency-key context if-match if-none-match key-file prefix yes" RF_ITEM_OPTIONS,
     .help = "delete a key, or all with a prefix", .example = "del greeting");

@@ -13,6 +13,8 @@
 
 #define PAGE_MAX 1000L
 #define WAIT "25s" /* less than a transfer waits for an answer */
+#define SHORT_WAIT                                                                                 \
+    "2s" /* less than RF_TRANSFER_LATE_MS, so that silence shows a node which hangs */
 
 static struct {
     const char        *table, *key_file, *start, *end, *cursor;
@@ -216,7 +218,7 @@ static int run_ls(struct rf_cli *cli)
 }
 
 RF_COMMAND(ls, .name = "ls", .asks = RF_ANY_NODE, .run = run_ls, .options = option_table,
-           .takes = "table prefix start end reverse limit values count",
+           .takes = "table prefix start end reverse limit values count deadline",
            .help = "list the keys of a table; they are in order only within a key group",
            .example = "ls --prefix user: --values");
 
@@ -351,10 +353,13 @@ static int run_watch(struct rf_cli *cli)
         }
         rf_target_add(&target, "&table=", options.table);
     }
-    rf_buf_append_str(&target, "&wait=" WAIT);
+    rf_buf_append_str(&target,
+                      cli->n_urls + cli->n_spare_urls > 1 ? "&wait=" SHORT_WAIT : "&wait=" WAIT);
     int code = rf_transfer_init(&watch.transfer, cli, true);
     if (code == RF_EXIT_OK) {
         rf_transfer_set_interactive(&watch.transfer);
+        watch.transfer.client.policy.late_ms = RF_TRANSFER_LATE_MS;
+        watch.transfer.client.table = options.table == NULL ? "default" : options.table;
         code = follow(&watch, &target);
         rf_transfer_fini(&watch.transfer);
     }

@@ -19,7 +19,8 @@ struct integer {
 };
 
 static struct {
-    const char    *table, *path, *returns, *if_match, *if_none_match, *key_file, *patch_file;
+    const char *table, *path, *returns, *if_match, *if_none_match, *key_file, *patch_file,
+        *idempotency_key;
     long           ttl_s, new_ttl_s;
     struct integer by, min, max;
     bool           raw;
@@ -69,6 +70,8 @@ static const struct rf_cli_option option_table[] = {
      .hint = "it takes new, old or none"},
     {"raw", NULL, "print exactly the stored bytes, without a newline at the end",
      .flag = &options.raw},
+    {"idempotency-key", "KEY", "a retry with the same key is the same write",
+     .ascii = &options.idempotency_key},
     {"if-match", "VERSION", "only while the item has this version (`get -o json`); '*': any",
      .ascii = &options.if_match},
     {"if-none-match", "'*'", "only while there is no item", .ascii = &options.if_none_match},
@@ -86,7 +89,7 @@ static void add_seconds(struct rf_buf *target, const char *before, long seconds)
     }
 }
 
-/* Returns the exit code. With RF_EXIT_OK the status is 200 or 204. An update that a node may have performed is never sent again. */
+/* Returns the exit code. With RF_EXIT_OK the status is 200 or 204. */
 static int send_update(struct rf_cli *cli, struct rf_slice body, struct rf_http_result *result)
 {
     struct rf_buf target = {0};
@@ -101,9 +104,11 @@ static int send_update(struct rf_cli *cli, struct rf_slice body, struct rf_http_
                                 (const char *)target.data,
                                 body,
                                 .gets_bytes = true,
+                                .idempotency_key = options.idempotency_key,
                                 .if_match = options.if_match,
                                 .if_none_match = options.if_none_match};
-    int code = has_key && !target.failed ? rf_cli_send(cli, &call, result) : RF_EXIT_FAILED;
+    int code = has_key && !target.failed ? rf_cli_send_item(cli, NULL, call, true, result)
+                                         : RF_EXIT_FAILED;
     rf_buf_fini(&target);
     if (code == RF_EXIT_OK && result->status == 405 && !cli->json) {
         rf_notice("this node runs a release before 0.3.0, which has no updates");
@@ -165,11 +170,13 @@ static int run_patch(struct rf_cli *cli)
     return code;
 }
 
-RF_COMMAND(patch, .name = "patch", .words = {"KEY PATCH", 2, 2}, .asks = RF_ANY_NODE,
-           .run = run_patch, .options = option_table, .stands_apart = true,
-           .takes = "table ttl new-ttl return raw if-match if-none-match key-file patch-file",
-           .help = "change a value atomically by a JSON Patch; '-' reads it from standard input",
-           .example = "patch order '[{\"op\":\"add\",\"path\":\"/state\",\"value\":\"sent\"}]'");
+RF_COMMAND(
+    patch, .name = "patch", .words = {"KEY PATCH", 2, 2}, .asks = RF_ANY_NODE, .run = run_patch,
+    .options = option_table, .stands_apart = true,
+    .takes =
+        "table ttl new-ttl return raw if-match if-none-match key-file patch-file idempotency-key" RF_ITEM_OPTIONS,
+    .help = "change a value atomically by a JSON Patch; '-' reads it from standard input",
+    .example = "patch order '[{\"op\":\"add\",\"path\":\"/state\",\"value\":\"sent\"}]'");
 
 static void add_integer(struct rf_buf *patch, const char *name, struct integer integer)
 {
@@ -201,11 +208,13 @@ static int run_incr(struct rf_cli *cli)
     return code;
 }
 
-RF_COMMAND(incr, .name = "incr", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_incr,
-           .options = option_table, .stands_apart = true,
-           .takes = "table by path min max ttl new-ttl if-match if-none-match key-file",
-           .help = "add to a number atomically, and print the result; a missing one counts as 0",
-           .example = "incr hits:ann --max 100 --new-ttl 1m");
+RF_COMMAND(
+    incr, .name = "incr", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_incr,
+    .options = option_table, .stands_apart = true,
+    .takes =
+        "table by path min max ttl new-ttl if-match if-none-match key-file idempotency-key" RF_ITEM_OPTIONS,
+    .help = "add to a number atomically, and print the result; a missing one counts as 0",
+    .example = "incr hits:ann --max 100 --new-ttl 1m");
 
 static int run_touch(struct rf_cli *cli)
 {
@@ -223,6 +232,7 @@ static int run_touch(struct rf_cli *cli)
 }
 
 RF_COMMAND(touch, .name = "touch", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_touch,
-           .options = option_table, .stands_apart = true, .takes = "table ttl if-match key-file",
+           .options = option_table, .stands_apart = true,
+           .takes = "table ttl if-match key-file" RF_ITEM_OPTIONS,
            .help = "give an item a new time to live, and keep its value",
            .example = "touch session --ttl 1h");

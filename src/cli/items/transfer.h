@@ -7,6 +7,9 @@
 
 #include "cli/command/cli.h"
 
+/* A node that works answers within limits.request_timeout, which is 2 s by default. */
+#define RF_TRANSFER_LATE_MS 2500u
+
 struct rf_transfer {
     struct rf_cli        *cli;
     struct rf_node_client client;
