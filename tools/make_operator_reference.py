@@ -76,8 +76,8 @@ and an example with `--help`. The server is a separate program, `ringfortd --con
 ## Reaching a node
 The column "asks" in the tables below says whether a command talks to a node. A command for *one node* concerns the node that it asks, and takes
 exactly one URL, or `--node NAME`. A command for *any node* takes several, as repeated `--url` or as `RINGFORT_URL=https://a:7443,https://b:7443`. It
-tries the next one when it cannot connect, or has no connection after a second. Reads and writes with an idempotency key also move on after a 5xx or a lost answer.
-If all nodes fail, it reports the answer that explains most. A `unix:` URL must be the only one.
+tries the next one when it cannot connect, or has no connection after a second. Reads and writes with an idempotency key also move on after a 5xx or a lost
+answer. If all nodes fail, it reports the answer that explains most. A `unix:` URL must be the only one.
 
 `RINGFORT_URLS` lists all nodes, so that `RINGFORT_URL` can stay a single one for curl and for commands for one node. The others stand in when that one fails.
 The list is ignored with `--url`, and when `RINGFORT_URL` is set and not in it.
@@ -86,15 +86,17 @@ The program uses a proxy as curl does (`https_proxy`, `no_proxy`), but never for
 For a development cluster, `eval "$(ringfort dev env)"` sets the environment. All commands that ask a node take these options:
 """
 PROFILES = """## When a node fails
-`get`, `put`, `del`, `patch`, `incr` and `touch` follow the [rules of the clients](clients.md#retries), without stamps. They make five tries (`--tries`), and also ask a second
-node when the first is silent for 100 ms (`--late-after`). If no node can be reached, they end at once, unless `--tries` is given. `--deadline 2s` limits the whole command.
+`get`, `put`, `del`, `patch`, `incr` and `touch` follow the [rules of the clients](clients.md#retries), without stamps. They make five tries (`--tries`), and
+also ask a second node when the first is silent for 100 ms (`--late-after`). If no node can be reached, they end at once, unless `--tries` is given.
+`--deadline 2s` limits the whole command.
 
-* Updates and conditional writes get an idempotency key, once all members take one. A plain `put` or `del` gets one with several URLs or `--tries`, and then needs a majority of the
-  replicas; with `--w` it gets none.
-* If a failed write may have taken effect, the command says so, and `-o json` prints `"write_outcome":"unknown"`. Repeat it with the `--idempotency-key` from the message.
+* Updates and conditional writes get an idempotency key, once all members take one. A plain `put` or `del` gets one with several URLs or `--tries`, and then
+  needs a majority of the replicas; with `--w` it gets none.
+* If a failed write may have taken effect, the command says so, and `-o json` prints `"write_outcome":"unknown"`. Repeat it with the `--idempotency-key` from
+  the message.
 * `watch` and `changes` leave a node that hangs after about three seconds.
-* With a [`local` table](regions.md), all these commands stay in the region of the first URL, if that has the address which `ringfort status` shows for its node. Otherwise
-  they cannot tell the region, and go on to any URL, but only after a failure.
+* With a [`local` table](regions.md), all these commands stay in the region of the first URL, if that has the address which `ringfort status` shows for its
+  node. Otherwise they cannot tell the region, and go on to any URL, but only after a failure.
 
 ## Profiles
 A profile keeps these options, so that commands need none. `ringfort init` writes one, and `ringfort profile use prod/profile.yaml` makes it the default.
