@@ -28,6 +28,14 @@ static inline bool rf_client_reads(enum rf_client_kind kind)
     return kind == RF_CLIENT_GET || kind == RF_CLIENT_LIST;
 }
 
+/* How a write gets its version. */
+enum rf_versioning {
+    RF_BY_COORDINATOR, /* from its clock, or from the client's `timestamp` */
+    RF_BY_STAMP,       /* row.version is fixed, and `idem` is not set */
+    RF_BY_KEY,         /* the replicas agree on one version for an idempotency key */
+    RF_BY_CONDITION,   /* they agree on the row that follows the version `expects` */
+};
+
 #define RF_PAGE_CELL_BITS 32 /* a cell has 2^32 tokens */
 #define RF_PAGE_ALL_CELLS UINT32_MAX
 
@@ -69,12 +77,11 @@ struct rf_client_op {
     bool                strong;  /* GET */
     bool                explain; /* the reply is to contain an explanation */
     bool                watched; /* GET, LIST: RF_FX_CHANGED is to follow when a key is written */
-    bool                keyed;   /* a write with an idempotency key (D17), or a conditional one */
-    bool                stamped; /* with `keyed`: row.version is fixed, and `idem` is not set */
-    uint8_t             quorum;  /* overrides R or W of the table; 0: the table's */
-    uint64_t            client;  /* the host's handle; comes back in the reply */
-    uint64_t            table;   /* id, looked up in the shard's current view */
-    struct rf_row       row;     /* key; PUT: and value; RESTORE: the whole row */
+    uint8_t             versioning; /* enum rf_versioning */
+    uint8_t             quorum;     /* overrides R or W of the table; 0: the table's */
+    uint64_t            client;     /* the host's handle; comes back in the reply */
+    uint64_t            table;      /* id, looked up in the shard's current view */
+    struct rf_row       row;        /* key; PUT: and value; RESTORE: the whole row */
     union {
         struct rf_list_op list; /* LIST */
         struct {                /* PUT, DELETE; all 0 for RESTORE */
@@ -84,7 +91,6 @@ struct rf_client_op {
             struct rf_idem idem;   /* with an idempotency key: hash and body; else 0 */
             /* idem.body as commit 6b3692d made it, for records from before an upgrade. */
             uint8_t early_body[RF_IDEM_HASH];
-            bool    conditional; /* it succeeds only as the next write after `expects` */
             /* `expects` is of an item without a time to live: no replica forgets it before it is replaced. */
             bool              lasts;
             struct rf_version expects; /* that of a strong read; hlc 0: the key has none */
@@ -93,6 +99,36 @@ struct rf_client_op {
         };
     };
 };
+
+static inline bool rf_op_is_stamped(const struct rf_client_op *op)
+{
+    return op->versioning == RF_BY_STAMP;
+}
+
+static inline bool rf_op_is_conditional(const struct rf_client_op *op)
+{
+    return op->versioning == RF_BY_CONDITION;
+}
+
+/* Whatever W is: a retry or a rival must meet a replica that knows the write. */
+static inline bool rf_op_needs_majority(const struct rf_client_op *op)
+{
+    return op->versioning != RF_BY_COORDINATOR;
+}
+
+/* An earlier try or another coordinator may have stored the row, so the write must keep its version. */
+static inline bool rf_op_may_have_applied(const struct rf_client_op *op)
+{
+    return op->versioning != RF_BY_COORDINATOR;
+}
+
+/* Makes a write succeed only as the next one after what a strong read has found. @param read the row of its reply */
+static inline void rf_op_follow(struct rf_client_op *op, const struct rf_row *read, bool is_found)
+{
+    op->versioning = RF_BY_CONDITION;
+    op->expects = read->version;
+    op->lasts = is_found && read->expiry_ms == 0;
+}
 
 enum rf_event_kind {
     RF_EV_TICK,    /* only the time */

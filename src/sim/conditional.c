@@ -10,8 +10,10 @@ void rf_sim_note_expected(struct rf_sim *sim, const struct rf_sim_op *op,
     rf_assert(sim->options.conditional && op->strong);
     client->has_context = true;
     client->key = op->key;
-    client->expects = reply->row.version;
-    client->lasts = reply->rc == RF_OK && reply->row.expiry_ms == 0;
+    struct rf_client_op write = {0};
+    rf_op_follow(&write, &reply->row, reply->rc == RF_OK);
+    client->expects = write.expects;
+    client->lasts = write.lasts;
 }
 
 void rf_sim_use_expected(struct rf_sim *sim, struct rf_sim_op *op)

@@ -385,9 +385,10 @@ static void submit_op(struct rf_sim *sim, uint64_t number)
         .table = RF_SIM_TABLE,
         .ttl_s = op->ttl_s,
         .timestamp_ms = op->timestamp_ms,
-        .keyed = op->keyed || op->conditional,
-        .stamped = op->stamp.hlc != 0,
-        .conditional = op->conditional,
+        .versioning = op->conditional      ? RF_BY_CONDITION
+                      : op->stamp.hlc != 0 ? RF_BY_STAMP
+                      : op->keyed          ? RF_BY_KEY
+                                           : RF_BY_COORDINATOR,
         .expects = op->expects,
         .lasts = op->lasts,
         .row = {.version = op->stamp,

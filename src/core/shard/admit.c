@@ -10,7 +10,7 @@ static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_cl
     if (table->restoring != (op->kind == RF_CLIENT_RESTORE)) {
         return table->restoring ? RF_TABLE_RESTORING : RF_CONFLICT;
     }
-    if (op->conditional && rf_table_is_local(table)) {
+    if (rf_op_is_conditional(op) && rf_table_is_local(table)) {
         return RF_QUORUM_IS_LOCAL;
     }
     return table->side[0].serving == NULL ? RF_QUORUM_UNAVAILABLE : RF_OK;
@@ -21,7 +21,7 @@ static enum rf_rc refusal(const struct rf_shard *shard, const struct rf_table *t
                           const struct rf_client_op *op)
 {
     bool stamps = !rf_client_reads(op->kind) &&
-                  (op->timestamp_ms == 0 || op->keyed); /* a ballot is a stamp */
+                  (op->timestamp_ms == 0 || op->versioning == RF_BY_KEY); /* a ballot is a stamp */
     enum rf_rc rc = shard->view == NULL ? RF_STARTING : table_refusal(table, op);
     if (rc != RF_OK) {
         return rc;
@@ -73,7 +73,7 @@ static uint8_t quorum_of(const struct rf_slot *slot, uint32_t group)
     if (op->quorum != 0) { /* the client has counted the copies before the change */
         quorum = group != 0 && op->quorum > n ? n : op->quorum;
     }
-    return (uint8_t)(op->keyed && quorum < majority ? majority : quorum);
+    return (uint8_t)(rf_op_needs_majority(op) && quorum < majority ? majority : quorum);
 }
 
 static bool is_askable(const struct rf_shard *shard, uint16_t member)
@@ -175,6 +175,21 @@ static bool is_stamped_too_old(const struct rf_shard *shard, const struct rf_slo
     return stamp_ms != 0 && rf_shard_is_too_old(shard, slot->table, rf_hlc_make(stamp_ms, 0));
 }
 
+static const struct rf_slot_ops *write_ops_of(const struct rf_client_op *op,
+                                              const struct rf_table     *table)
+{
+    switch ((enum rf_versioning)op->versioning) {
+    case RF_BY_COORDINATOR:
+        return table->keeps_siblings ? &rf_update_ops : &rf_write_ops;
+    case RF_BY_STAMP:
+        return &rf_stamped_ops;
+    case RF_BY_KEY:
+    case RF_BY_CONDITION:
+        return table->keeps_siblings && !table->performs_once ? &rf_update_ops : &rf_keyed_ops;
+    }
+    rf_unreachable();
+}
+
 static const struct rf_slot_ops *ops_of(const struct rf_client_op *op, const struct rf_table *table)
 {
     switch (op->kind) {
@@ -182,12 +197,7 @@ static const struct rf_slot_ops *ops_of(const struct rf_client_op *op, const str
         return op->strong || op->quorum > 1 ? &rf_read_quorum_ops : &rf_read_one_ops;
     case RF_CLIENT_PUT:
     case RF_CLIENT_DELETE:
-        if (op->stamped) {
-            return &rf_stamped_ops;
-        }
-        return op->keyed && (!table->keeps_siblings || table->performs_once) ? &rf_keyed_ops
-               : table->keeps_siblings                                       ? &rf_update_ops
-                                                                             : &rf_write_ops;
+        return write_ops_of(op, table);
     case RF_CLIENT_LIST:
         return &rf_list_ops;
     case RF_CLIENT_RESTORE:
@@ -205,7 +215,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
     shard->stats.reads += rf_client_reads(op->kind);
     shard->stats.writes += op->kind == RF_CLIENT_PUT || op->kind == RF_CLIENT_RESTORE;
     shard->stats.deletes += op->kind == RF_CLIENT_DELETE;
-    shard->stats.stamped += op->stamped;
+    shard->stats.stamped += rf_op_is_stamped(op);
     if (slot == NULL) {
         refuse(shard, op, table, refused == RF_OK ? RF_OVERLOADED : refused);
         return;
@@ -222,7 +232,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
     enum rf_rc filled = fill_replicas(shard, slot);
     if (filled == RF_OK && is_stamped_too_old(shard, slot)) {
         filled = RF_TIMESTAMP_TOO_OLD;
-        slot->may_apply = op->keyed; /* by an earlier try */
+        slot->may_apply = rf_op_may_have_applied(op);
     }
     if (filled != RF_OK) {
         rf_slot_reply(shard, slot, filled, NULL);
@@ -262,7 +272,7 @@ void rf_start_again(struct rf_shard *shard, struct rf_slot *slot)
     slot->rests_until_us = 0;
     slot->state = RF_SLOT_RUNNING;
     if (renewed != RF_OK) {
-        slot->may_apply = slot->may_apply || slot->op.keyed;
+        slot->may_apply = slot->may_apply || rf_op_may_have_applied(&slot->op);
         rf_slot_reply(shard, slot, renewed, NULL);
         rf_slot_release(shard, slot);
     } else if (slot->ops->start_again != NULL) {

@@ -55,7 +55,7 @@ void rf_ask_write(struct rf_shard *shard, struct rf_slot *slot, struct rf_replic
                   const struct rf_row *row, enum rf_apply_mode mode)
 {
     rf_assert(rf_row_exists(row));
-    rf_assert(slot->table->keeps_siblings || slot->op.stamped ||
+    rf_assert(slot->table->keeps_siblings || rf_op_is_stamped(&slot->op) ||
               (slot->op.kind == RF_CLIENT_GET) == (mode == RF_APPLY_REPAIR));
     bool          traced = rf_explains(slot) && mode != RF_APPLY_REPAIR;
     struct rf_row sent = *row;
@@ -136,12 +136,12 @@ void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
                       enum rf_store_kind kind)
 {
     rf_assert(kind == RF_STORE_PREPARE || kind == RF_STORE_ACCEPT || kind == RF_STORE_RECALL);
-    rf_assert(slot->op.keyed && slot->op.idem.ballot.hlc != 0);
+    rf_assert(rf_op_needs_majority(&slot->op) && slot->op.idem.ballot.hlc != 0);
     struct rf_row bare = slot->op.row;
     if (kind != RF_STORE_ACCEPT || !slot->op.idem.whole) {
         bare.value = rf_slice(NULL, 0);
     }
-    if (kind == RF_STORE_PREPARE && slot->op.conditional) {
+    if (kind == RF_STORE_PREPARE && rf_op_is_conditional(&slot->op)) {
         bare.version = (struct rf_version){slot->op.expects.hlc + 1, 0}; /* nothing may be newer */
     } else if (kind == RF_STORE_PREPARE && (slot->op.timestamp_ms != 0 || slot->as.keyed.is_above ||
                                             slot->table->performs_once)) {
@@ -204,7 +204,8 @@ void rf_ask_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t holder, 
 void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                  bool digest)
 {
-    rf_assert(slot->op.kind == RF_CLIENT_GET || slot->table->keeps_siblings || slot->op.stamped);
+    rf_assert(slot->op.kind == RF_CLIENT_GET || slot->table->keeps_siblings ||
+              rf_op_is_stamped(&slot->op));
     rf_assert(replica->state == RF_REPLICA_ASKED || replica->state == RF_REPLICA_FETCHING);
     struct rf_row key = {.key = slot->op.row.key, .blob = rf_blob_take(slot->op.row.blob)};
     bool          traced = rf_explains(slot);

@@ -57,7 +57,7 @@ static bool ask_majority(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_replica *chosen[RF_REPLICAS_MAX];
     uint32_t           n = majority(slot).in[0];
-    if (slot->op.conditional || slot->table->performs_once || slot->explain != NULL ||
+    if (rf_op_is_conditional(&slot->op) || slot->table->performs_once || slot->explain != NULL ||
         slot->size.in[1] != 0 || n == slot->n ||
         shard->timers.n >= shard->timers.max / 2) { /* other requests need timers, too */
         return false;
@@ -120,7 +120,7 @@ static void name_receipt(struct rf_slot *slot, struct rf_version followed)
 {
     struct rf_idem *idem = &slot->op.idem;
     uint8_t         facts[RF_IDEM_HASH + 2 * 8];
-    rf_assert(slot->op.conditional && !slot->op.lasts && idem->whole);
+    rf_assert(rf_op_is_conditional(&slot->op) && !slot->op.lasts && idem->whole);
     memcpy(facts, idem->hash, RF_IDEM_HASH);
     rf_store_le(facts + RF_IDEM_HASH, followed.hlc, 8);
     rf_store_le(facts + RF_IDEM_HASH + 8, followed.writer, 8);
@@ -131,7 +131,7 @@ static void name_receipt(struct rf_slot *slot, struct rf_version followed)
 /* Does this PREPARE only look for a receipt? */
 static bool inquires(const struct rf_slot *slot)
 {
-    return slot->op.conditional && !slot->op.idem.whole;
+    return rf_op_is_conditional(&slot->op) && !slot->op.idem.whole;
 }
 
 /* Until when replicas remember the agreement. Each version of a lasting item has one, with a record that contains a whole row. Only
@@ -157,7 +157,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     bool first = keyed->first.hlc == 0;
     /* A further try first asks whether the expected version has been followed. That overtakes nobody who works on the next one. */
     bool after_try = idem->whole;
-    if (slot->op.conditional) {
+    if (rf_op_is_conditional(&slot->op)) {
         name_condition(slot, first);
     }
     if (after_try && !slot->op.lasts) {
@@ -167,7 +167,8 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
         keyed->newest_hlc = slot->op.expects.hlc;
     }
     uint64_t above = keyed->newest_hlc > keyed->above_hlc ? keyed->newest_hlc : keyed->above_hlc;
-    if (first || !slot->op.conditional) { /* the version of a conditional write is its name */
+    if (first ||
+        !rf_op_is_conditional(&slot->op)) { /* the version of a conditional write is its name */
         rf_write_stamp(shard, slot,
                        slot->op.timestamp_ms != 0
                            ? (struct rf_version){rf_hlc_make(slot->op.timestamp_ms, 0), 0}
@@ -180,14 +181,14 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
         .took_us = keyed->took_us,
         .is_above = keyed->is_above,
         .above_hlc = above,
-        .first = !first                 ? keyed->first
-                 : slot->op.conditional ? slot->op.row.version
-                                        : idem->ballot,
+        .first = !first                            ? keyed->first
+                 : rf_op_is_conditional(&slot->op) ? slot->op.row.version
+                                                   : idem->ballot,
         .proposed = keyed->proposed,
     };
     slot->acks = (struct rf_counts){{0, 0}};
     /* By a former request with the key, perhaps. */
-    slot->may_apply = !slot->op.conditional || keyed->proposed;
+    slot->may_apply = !rf_op_is_conditional(&slot->op) || keyed->proposed;
     if (!first || !ask_majority(shard, slot)) {
         ask_all(shard, slot, RF_STORE_PREPARE);
     }
@@ -262,14 +263,15 @@ static void try_again(struct rf_shard *shard, struct rf_slot *slot)
         return;
     }
     shard->stats.idempotency_retries++;
-    keyed->is_above =
-        !slot->op.conditional && (keyed->is_above || rf_reach(keyed->compared, majority(slot)));
+    keyed->is_above = !rf_op_is_conditional(&slot->op) &&
+                      (keyed->is_above || rf_reach(keyed->compared, majority(slot)));
     slot->tries++;
     rf_assert(slot->tries <= TRIES_MAX);
     if (slot->tries >= TRIES_MAX) {
         /* A conditional write that has proposed nothing can begin anew with its read. */
         enum rf_rc why = why_few(slot);
-        bool       anew = slot->op.conditional && !keyed->proposed && why == RF_REPLICA_TIMEOUT;
+        bool       anew =
+            rf_op_is_conditional(&slot->op) && !keyed->proposed && why == RF_REPLICA_TIMEOUT;
         fail(shard, slot, anew ? RF_PRECONDITION_FAILED : why);
         return;
     }
@@ -313,7 +315,7 @@ static void decided(struct rf_shard *shard, struct rf_slot *slot)
         rf_update_agreed(shard, slot);
         return;
     }
-    if (!op->conditional) {
+    if (!rf_op_is_conditional(op)) {
         /* A majority has the record. Without it, the row costs a replica no further look-up. */
         op->idem = (struct rf_idem){0};
     } else if (!op->lasts) {
@@ -348,7 +350,7 @@ static bool take_row(struct rf_slot *slot)
     struct rf_client_op   *op = &slot->op;
     const struct rf_keyed *keyed = &slot->as.keyed;
     struct rf_row          row = {0};
-    rf_assert(op->conditional && !slot->storing);
+    rf_assert(rf_op_is_conditional(op) && !slot->storing);
     if (!rf_idem_record_row(&slot->joined.row, &row) || (row.flags & ~RF_ROW_TOMBSTONE) != 0) {
         return false;
     }
@@ -390,7 +392,7 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
     const struct rf_keyed *keyed = &slot->as.keyed;
     struct rf_version      before = followed_by(keyed->seen.body);
     bool                   other = rf_ballot_compare(keyed->seen.version, keyed->first) != 0;
-    rf_assert(slot->op.conditional);
+    rf_assert(rf_op_is_conditional(&slot->op));
     rf_assert(keyed->seen.version.hlc > slot->op.expects.hlc);
     if (other && keyed->proposed && rf_ballot_compare(before, keyed->first) == 0) {
         end_won(shard, slot);
@@ -426,7 +428,7 @@ static void choose(struct rf_shard *shard, struct rf_slot *slot)
     struct rf_row         *row = &slot->op.row;
     rf_assert(rf_reach(keyed->promises, majority(slot)));
     if (keyed->seen.ballot.hlc == 0 ||
-        (slot->op.conditional && keyed->seen.version.hlc <= slot->op.expects.hlc)) {
+        (rf_op_is_conditional(&slot->op) && keyed->seen.version.hlc <= slot->op.expects.hlc)) {
         slot->replayed = false;
         if (slot->table->performs_once) {
             row->version.writer = choose_performer(shard, slot);
@@ -434,7 +436,7 @@ static void choose(struct rf_shard *shard, struct rf_slot *slot)
         accept_version(shard, slot);
         return;
     }
-    if (slot->op.conditional) {
+    if (rf_op_is_conditional(&slot->op)) {
         yield(shard, slot);
         return;
     }
@@ -541,7 +543,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
 
 static void keep_record(struct rf_slot *slot, const struct rf_row *row)
 {
-    rf_assert(slot->op.conditional && !slot->table->keeps_siblings);
+    rf_assert(rf_op_is_conditional(&slot->op) && !slot->table->keeps_siblings);
     rf_blob_take(row->blob);
     rf_blob_drop(slot->joined.row.blob);
     slot->joined.row = *row;
@@ -562,7 +564,7 @@ static void note_promise(struct rf_slot *slot, struct rf_replica *replica, const
     if (order > 0) {
         keyed->seen = record;
     }
-    if (order > 0 && slot->op.conditional) {
+    if (order > 0 && rf_op_is_conditional(&slot->op)) {
         keep_record(slot, row);
     }
 }
@@ -587,7 +589,7 @@ static void note_prepared(struct rf_slot *slot, struct rf_replica *replica,
         rf_count(&keyed->refusals, replica);
         /* A higher one is that of a ballot. */
         keyed->is_passed =
-            keyed->is_passed || (slot->op.conditional &&
+            keyed->is_passed || (rf_op_is_conditional(&slot->op) &&
                                  rf_ballot_compare(answer->row.version, slot->op.idem.ballot) <= 0);
     }
     if (newer && answer->row.version.hlc > keyed->newest_hlc) {

@@ -257,7 +257,7 @@ static inline struct rf_counts rf_quorum(const struct rf_slot *slot, rf_quorum_o
 /* Has the client of a write asked for fewer acknowledgements than the table's quorum? */
 static inline bool rf_slot_is_weak(const struct rf_slot *slot)
 {
-    return !slot->op.keyed &&
+    return !rf_op_needs_majority(&slot->op) &&
            (slot->needed.in[0] < slot->table->side[0].write_quorum ||
             (slot->size.in[1] != 0 && slot->needed.in[1] < slot->table->side[1].write_quorum));
 }

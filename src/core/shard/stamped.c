@@ -59,7 +59,7 @@ static void ask_for_votes(struct rf_shard *shard, struct rf_slot *slot)
 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
-    rf_assert(slot->op.keyed && !rf_idem_is_set(&slot->op.idem));
+    rf_assert(rf_op_is_stamped(&slot->op) && !rf_idem_is_set(&slot->op.idem));
     if (rf_shard_clock(shard) != RF_CLOCK_RIGHT) {
         rf_slot_wait_clock(shard, slot);
         return;

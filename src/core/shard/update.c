@@ -24,7 +24,7 @@
 static void fail(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc)
 {
     bool excluded = slot->performer != 0 && (rc == RF_DISK_RESERVE || rc == RF_PLUGIN_OFF);
-    slot->may_apply = slot->may_apply || (slot->op.keyed && !excluded);
+    slot->may_apply = slot->may_apply || (slot->op.versioning == RF_BY_KEY && !excluded);
     rf_slot_reply(shard, slot, rc, NULL);
     rf_slot_release(shard, slot);
 }
@@ -65,7 +65,7 @@ static uint8_t performer_of(struct rf_shard *shard, struct rf_slot *slot)
 static void recall(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_version stamp = {0, 0};
-    rf_assert(slot->op.keyed && !slot->as.update.recalled);
+    rf_assert(slot->op.versioning == RF_BY_KEY && !slot->as.update.recalled);
     if (!rf_stamp_next(shard, slot, &stamp)) {
         return;
     }
@@ -250,7 +250,7 @@ static bool waits_for_busy(struct rf_shard *shard, struct rf_slot *slot, struct 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
     bool blind = slot->op.kind == RF_CLIENT_DELETE && slot->op.context.size == 0;
-    if (slot->op.keyed && !slot->as.update.recalled) {
+    if (slot->op.versioning == RF_BY_KEY && !slot->as.update.recalled) {
         recall(shard, slot);
     } else if (blind && !slot->as.update.gathered) {
         gather(shard, slot);
@@ -289,7 +289,7 @@ static void gathered(struct rf_shard *shard, struct rf_slot *slot)
 static void recalled(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_update *update = &slot->as.update;
-    rf_assert(slot->op.keyed && !update->recalled && update->only == 0);
+    rf_assert(slot->op.versioning == RF_BY_KEY && !update->recalled && update->only == 0);
     for (uint32_t r = 0; r < slot->n; r++) {
         const struct rf_replica *replica = &slot->replicas[r];
         bool answered = replica->state == RF_REPLICA_OK && !rf_is_arriving(replica);
@@ -315,7 +315,7 @@ static void recalled(struct rf_shard *shard, struct rf_slot *slot)
 
 void rf_update_agreed(struct rf_shard *shard, struct rf_slot *slot)
 {
-    rf_assert(slot->performer != 0 && slot->op.keyed);
+    rf_assert(slot->performer != 0 && slot->op.versioning == RF_BY_KEY);
     slot->ops = &rf_update_ops;
     slot->as.update = (struct rf_update){0};
     slot->may_apply = false;
@@ -384,7 +384,7 @@ static void take_row(struct rf_shard *shard, struct rf_slot *slot, const struct 
     rf_assert(slot->may_apply && !slot->storing);
     slot->replayed = answer->status == RF_STORE_SEEN;
     slot->dot = answer->dot;
-    if (op->keyed) { /* the others keep the record, too */
+    if (op->versioning == RF_BY_KEY) { /* the others keep the record, too */
         op->idem.ballot = answer->dot;
         op->idem.until_ms = rf_hlc_ms(answer->dot.hlc) + rf_idem_window_ms(shard, slot->table);
     }

@@ -38,8 +38,8 @@ void rf_write_stamp(const struct rf_shard *shard, struct rf_slot *slot, struct r
     rf_assert(version.hlc != 0);
     /* If the version is ahead of this node's clock, the time to live counts from the clock. That needs a clock that was
      * compared with other members: one that is behind would make the item expire at once. */
-    if (slot->op.timestamp_ms == 0 && !slot->op.stamped && version.hlc > shard->clock.last &&
-        shard->clock_verdict.compared) {
+    if (slot->op.timestamp_ms == 0 && !rf_op_is_stamped(&slot->op) &&
+        version.hlc > shard->clock.last && shard->clock_verdict.compared) {
         time_ms = rf_hlc_ms(shard->clock.last);
     }
     row->version = version;
@@ -228,7 +228,7 @@ static void start_again(struct rf_shard *shard, struct rf_slot *slot)
  * win. */
 static void restamp(struct rf_shard *shard, struct rf_slot *slot)
 {
-    rf_assert(slot->op.timestamp_ms == 0 && !slot->op.keyed);
+    rf_assert(slot->op.timestamp_ms == 0 && !rf_op_may_have_applied(&slot->op));
     rf_hlc_observe(&shard->clock, slot->as.write.newest_hlc, shard->now.wall_ms);
     shard->stats.restamps++;
     slot->tries = (uint8_t)(slot->tries + slot->storing);
@@ -238,7 +238,8 @@ static void restamp(struct rf_shard *shard, struct rf_slot *slot)
 
 void rf_write_decided(struct rf_shard *shard, struct rf_slot *slot)
 {
-    rf_assert((slot->op.keyed || slot->table->keeps_siblings) && rf_row_exists(&slot->op.row));
+    rf_assert((rf_op_may_have_applied(&slot->op) || slot->table->keeps_siblings) &&
+              rf_row_exists(&slot->op.row));
     slot->ops = &rf_write_ops;
     slot->attempt++;
     rf_write_send(shard, slot, RF_APPLY_MERGE);
@@ -385,7 +386,7 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
         busy = busy || slot->replicas[r].status == RF_STORE_BUSY;
     }
     bool             comparing = slot->as.write.mode == RF_APPLY_COMPARE;
-    bool             unsure = slot->op.stamped && has_refusals(slot);
+    bool             unsure = rf_op_is_stamped(&slot->op) && has_refusals(slot);
     bool             few = comparing && !unsure && !rf_slot_has(slot, RF_REPLICA_ASKED);
     bool             too_old = slot->op.timestamp_ms != 0 && is_refused(slot, RF_STORE_TOO_OLD);
     struct rf_counts compared = rf_sum(slot->acks, slot->as.write.refusals);
@@ -399,8 +400,9 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
     shard->stats.quorum_failures += few;
     shard->stats.stamped_unsure += unsure;
     shard->stats.restamps_unsure += !unsure && slot->storing && has_refusals(slot);
-    slot->may_apply = slot->op.keyed || (slot->may_apply && may_be_stored(slot));
-    bool no_room = rf_slot_found_no_room(slot) && !may_be_stored(slot) && !slot->op.conditional;
+    slot->may_apply = rf_op_may_have_applied(&slot->op) || (slot->may_apply && may_be_stored(slot));
+    bool no_room =
+        rf_slot_found_no_room(slot) && !may_be_stored(slot) && !rf_op_is_conditional(&slot->op);
     rf_slot_reply(shard, slot,
                   no_clock || is_ahead(slot) ? RF_CLOCK_OFFSET
                   : too_old                  ? RF_TIMESTAMP_TOO_OLD
@@ -485,7 +487,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
         return;
     }
     if (rf_slot_must_start_again(slot)) {
-        slot->resent = slot->op.keyed || may_be_stored(slot);
+        slot->resent = rf_op_may_have_applied(&slot->op) || may_be_stored(slot);
         (void)rf_slot_start_again(shard, slot);
         return;
     }
@@ -528,7 +530,7 @@ void rf_write_note_answer(struct rf_shard *shard, struct rf_slot *slot, struct r
     bool newer = refuses && slot->state == RF_SLOT_RUNNING && refusable;
     bool ok = answer->status == (comparing ? RF_STORE_ABSENT : RF_STORE_STORED) ||
               (refuses ? slot->state != RF_SLOT_RUNNING
-                       : slot->op.stamped && rf_store_has_newer(answer->status));
+                       : rf_op_is_stamped(&slot->op) && rf_store_has_newer(answer->status));
     rf_explain_answered(shard, slot, replica, answer);
     replica->state = (uint8_t)(ok ? RF_REPLICA_OK : newer ? RF_REPLICA_NEWER : RF_REPLICA_FAILED);
     /* A replica with one of these answers gets the row by a later repair (core/control/repair/README.md), or by a hint after DIFFERS.
@@ -545,8 +547,8 @@ void rf_write_note_answer(struct rf_shard *shard, struct rf_slot *slot, struct r
         write->newest_hlc = version.hlc;
     }
     /* Asked to merge, a replica names another version only when that one wins. */
-    bool names_winner =
-        !slot->table->keeps_siblings && (slot->op.timestamp_ms != 0 || slot->op.keyed);
+    bool names_winner = !slot->table->keeps_siblings &&
+                        (slot->op.timestamp_ms != 0 || rf_op_may_have_applied(&slot->op));
     slot->superseded = slot->superseded || ((ok || newer) && other && names_winner);
 }
 
@@ -554,7 +556,8 @@ static void on_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
                       const struct rf_answer *answer)
 {
     if (answer->to_write && answer->current && replica->state == RF_REPLICA_ASKED) {
-        if (slot->op.keyed && !slot->op.stamped && answer->status == RF_STORE_STORED) {
+        if (rf_op_needs_majority(&slot->op) && !rf_op_is_stamped(&slot->op) &&
+            answer->status == RF_STORE_STORED) {
             rf_peer_stored(shard, slot, replica);
         }
         rf_write_note_answer(shard, slot, replica, answer);

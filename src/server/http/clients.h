@@ -15,7 +15,7 @@ struct rf_exchange;
 struct rf_http_conn;
 struct rf_relay;
 struct rf_http_watches;
-struct rf_update_queue;
+struct rf_patch_queue;
 
 /* Operations on items that the machine works on; crowd.h. */
 struct rf_crowd {
@@ -56,10 +56,10 @@ struct rf_failure_log {
     uint64_t left_out; /* since the last line */
 };
 
-/* update_queue.h */
+/* patch_queue.h */
 struct rf_updates {
-    struct rf_update_queue *queues[RF_UPDATE_BUCKETS];
-    uint64_t                count, writes; /* since the start of the node */
+    struct rf_patch_queue *queues[RF_UPDATE_BUCKETS];
+    uint64_t               count, writes; /* since the start of the node */
 };
 
 struct rf_clients {

@@ -15,7 +15,7 @@
 #include "server/http/crowd.h"
 #include "server/http/events.h"
 #include "server/http/relay.h"
-#include "server/http/update_queue.h"
+#include "server/http/patch_queue.h"
 #include "server/http/watch.h"
 
 #define SWEEP_MAX_MS 1000u
@@ -497,7 +497,7 @@ static void close_clients(struct rf_shard_host *host)
 static void fini_clients(struct rf_shard_host *host)
 {
     uv_close((uv_handle_t *)&host->clients->sweep, NULL);
-    rf_update_queues_free(host);
+    rf_patch_queues_free(host);
     rf_exchange_free_all(host);
     rf_crowd_fini(host);
     rf_events_fini(host);

@@ -35,7 +35,7 @@ struct rf_item_op {
     bool                  siblings;   /* the table keeps them; else the latest write wins */
     bool                  weak; /* r= or w= below the table's quorum: "guarantee":"eventual" */
     bool                  raw;  /* a read is answered with the bytes of the value */
-    bool             is_update; /* a task performs it, in place of the machine: update_queue.h */
+    bool             is_update; /* a task performs it, in place of the machine: patch_queue.h */
     struct rf_task  *task;      /* that task, until it is sent */
     struct rf_watch *watch;     /* the client waits for a change: watch.h. NULL: it does not */
     /* A conditional write reads the item first (api/items/conditional.c). `then` keeps the write, while `client` holds the read and

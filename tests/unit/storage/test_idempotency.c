@@ -612,7 +612,7 @@ static void assert_hashes(struct rf_client_op op, const char *principal, const c
     struct rf_client_op first = client_op("key", "value");
     rf_idem_fill(&first, rf_slice_str("me"), rf_slice_str("k"), 1);
     rf_idem_fill(&op, rf_slice_str(principal), rf_slice_str(key), 1);
-    assert_true(op.keyed);
+    assert_int_equal(RF_BY_KEY, op.versioning);
     assert_int_equal(same_write, memcmp(first.idem.hash, op.idem.hash, RF_IDEM_HASH) == 0);
     assert_int_equal(same_body, memcmp(first.idem.body, op.idem.body, RF_IDEM_HASH) == 0);
 }

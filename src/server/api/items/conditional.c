@@ -18,8 +18,7 @@ static bool is_over(const struct rf_item_op *op)
 
 static void on_present(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    char              tag[RF_TAG_SIZE] = "";
-    struct rf_version version = reply->row.version;
+    char tag[RF_TAG_SIZE] = "";
     rf_assert(op->then != NULL && op->client.kind == RF_CLIENT_GET);
     if (reply->rc == RF_OK) {
         rf_api_tag(&reply->row, tag);
@@ -31,8 +30,7 @@ static void on_present(struct rf_item_op *op, const struct rf_reply *reply)
                                         rf_slice_str(tag)) != RF_PRECONDITION_HOLDS) {
         rf_api_item_unmet(op, tag);
     } else {
-        op->client.expects = version;
-        op->client.lasts = reply->rc == RF_OK && reply->row.expiry_ms == 0;
+        rf_op_follow(&op->client, &reply->row, reply->rc == RF_OK);
         op->on_reply = on_written;
         rf_exchange_repeat(op);
     }
@@ -41,7 +39,7 @@ static void on_present(struct rf_item_op *op, const struct rf_reply *reply)
 static void read_present(struct rf_item_op *op)
 {
     const struct rf_client_op *write = op->then;
-    rf_assert(write != NULL && write->conditional && write->kind != RF_CLIENT_GET);
+    rf_assert(write != NULL && rf_op_is_conditional(write) && write->kind != RF_CLIENT_GET);
     const struct rf_table *table =
         rf_view_table_by_id(rf_shard_view(op->exchange->host->shard), write->table);
     struct rf_client_op read = {
@@ -57,7 +55,7 @@ static void read_present(struct rf_item_op *op)
 
 static void on_written(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    rf_assert(op->client.conditional && op->exchange->precondition != NULL);
+    rf_assert(rf_op_is_conditional(&op->client) && op->exchange->precondition != NULL);
     if (reply->rc != RF_PRECONDITION_FAILED) {
         rf_api_item_answer(op, reply);
         return;
@@ -79,8 +77,7 @@ bool rf_api_make_conditional(struct rf_item_op *op)
     if (op->then == NULL) {
         return false;
     }
-    op->client.conditional = true;
-    op->client.keyed = true; /* needs an agreement of the replicas */
+    op->client.versioning = RF_BY_CONDITION;
     *op->then = op->client;
     rf_blob_take(op->then->row.blob);
     read_present(op);

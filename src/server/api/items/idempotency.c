@@ -113,7 +113,7 @@ void rf_idem_fill(struct rf_client_op *op, struct rf_slice principal, struct rf_
                   uint64_t seed)
 {
     uint8_t facts[4 * 8 + RF_IDEM_HASH];
-    op->keyed = true;
+    op->versioning = RF_BY_KEY;
     fill_hash(op, principal, key, seed);
     size_t at = put_number(facts, op->kind);
     at += put_number(facts + at, op->ttl_s);
@@ -128,8 +128,8 @@ void rf_idem_fill(struct rf_client_op *op, struct rf_slice principal, struct rf_
 
 void rf_idem_stamp(struct rf_client_op *op, uint64_t stamp_us)
 {
-    rf_assert(op->keyed && stamp_us != 0);
-    op->stamped = true;
+    rf_assert(op->versioning == RF_BY_KEY && stamp_us != 0);
+    op->versioning = RF_BY_STAMP;
     op->row.version = rf_version_of_stamp(
         stamp_us, rf_hash64(rf_slice(op->idem.hash, RF_IDEM_HASH), rf_load_le(op->idem.body, 8)));
     op->idem = (struct rf_idem){0};

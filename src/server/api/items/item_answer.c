@@ -182,7 +182,7 @@ static void answer_problem(struct rf_item_op *op, const struct rf_reply *reply, 
         snprintf(why, sizeof(why), "%s; see `ringfort status`", of_engine);
     } else if (rc == RF_TOO_MANY_SIBLINGS) {
         put_context(&extra, op, &reply->row, &context);
-    } else if (rc == RF_QUORUM_UNAVAILABLE && op->weak && op->client.keyed) {
+    } else if (rc == RF_QUORUM_UNAVAILABLE && op->weak && rf_op_needs_majority(&op->client)) {
         snprintf(why, sizeof(why),
                  "a write with an Idempotency-Key or a condition needs a majority of the replicas, "
                  "whatever w says");

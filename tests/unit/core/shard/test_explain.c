@@ -491,7 +491,7 @@ static void rounds_of_a_keyed_write_are_reported(void **state)
 {
     struct bench       *bench = *state;
     struct rf_client_op keyed = put;
-    keyed.keyed = true;
+    keyed.versioning = RF_BY_KEY;
     ask(bench, keyed);
     for (uint32_t round = 0; round < 3; round++) {
         assert_int_equal(0, bench->n_replies);

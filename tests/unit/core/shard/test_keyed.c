@@ -22,7 +22,7 @@ static void start(struct bench *bench, uint32_t node, uint8_t key, const char *v
         .as.client = {.kind = RF_CLIENT_PUT,
                       .table = TABLE,
                       .client = ++bench->client,
-                      .keyed = key != 0,
+                      .versioning = key != 0 ? RF_BY_KEY : RF_BY_COORDINATOR,
                       .idem = {.hash = {key}, .body = {(uint8_t)value[0]}},
                       .row = {.key = rf_slice(blob->data, 3),
                               .value = rf_slice(blob->data + 3, blob->size - 3),

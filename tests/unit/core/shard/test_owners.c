@@ -115,7 +115,8 @@ static void writes_need_both_groups(void **state)
 static void keyed_writes_need_both_majorities(void **state)
 {
     struct bench       *bench = *state;
-    struct rf_client_op op = {.kind = RF_CLIENT_PUT, .keyed = true, .idem = {.hash = {1}}};
+    struct rf_client_op op = {
+        .kind = RF_CLIENT_PUT, .versioning = RF_BY_KEY, .idem = {.hash = {1}}};
     request(bench, op, "key", "value");
     if (bench->asked[0].table != TABLE) { /* the clock's ceiling */
         answer(bench, &bench->asked[0], RF_STORE_STORED, &(struct rf_row){0});

@@ -39,7 +39,7 @@ static const struct rf_reply *try_write(struct bench *bench, uint32_t node, uint
 {
     return ask(bench, node,
                (struct rf_client_op){
-                   .kind = RF_CLIENT_PUT, .keyed = true, .stamped = true, .row = row_at(time_us)});
+                   .kind = RF_CLIENT_PUT, .versioning = RF_BY_STAMP, .row = row_at(time_us)});
 }
 
 static uint64_t read_hlc(struct bench *bench, uint32_t node, bool strong)

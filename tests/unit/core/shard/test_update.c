@@ -70,7 +70,7 @@ static void write_as(struct bench *bench, uint32_t node, const char *value, cons
         .as.client = {.kind = value == NULL ? RF_CLIENT_DELETE : RF_CLIENT_PUT,
                       .table = TABLE,
                       .client = ++bench->client,
-                      .keyed = key != 0,
+                      .versioning = key != 0 ? RF_BY_KEY : RF_BY_COORDINATOR,
                       .idem = {.hash = {key}, .body = {value == NULL ? 0 : (uint8_t)value[0]}},
                       .row = {.key = rf_slice(blob->data, 3),
                               .value = rf_slice(blob->data + 3, size),

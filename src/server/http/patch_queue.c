@@ -1,4 +1,4 @@
-#include "server/http/update_queue.h"
+#include "server/http/patch_queue.h"
 
 #include "base/assert.h"
 #include "base/hash.h"
@@ -10,42 +10,42 @@
 #define FOLD_BYTES (1u << 20) /* of the values and bodies that its updates get */
 
 /* It exists while it has updates, and then a read or a write is under way. */
-struct rf_update_queue {
-    struct rf_exchange exchange;  /* of those operations. No client has it, so none can cancel it */
-    struct rf_update_queue *next; /* in its bucket */
-    struct rf_update       *first, **end;
-    uint32_t                n;
+struct rf_patch_queue {
+    struct rf_exchange exchange; /* of those operations. No client has it, so none can cancel it */
+    struct rf_patch_queue *next; /* in its bucket */
+    struct rf_patch       *first, **end;
+    uint32_t               n;
     uint32_t n_folded; /* from the first one on: those that the operation under way is for */
 };
 
-static void begin_fold(struct rf_update_queue *queue);
+static void begin_fold(struct rf_patch_queue *queue);
 
 /* ---- The queue ---- */
 
-static struct rf_update_queue **bucket_of(struct rf_shard_host *host, struct rf_slice key)
+static struct rf_patch_queue **bucket_of(struct rf_shard_host *host, struct rf_slice key)
 {
     return &host->clients->updates
                 .queues[rf_hash64(key, host->base.server->run) % RF_UPDATE_BUCKETS];
 }
 
-static void end_first(struct rf_update_queue *queue)
+static void end_first(struct rf_patch_queue *queue)
 {
-    struct rf_update *update = queue->first;
+    struct rf_patch *update = queue->first;
     queue->first = update->next;
     queue->end = --queue->n == 0 ? &queue->first : queue->end;
     rf_task_end(&queue->exchange.host->base, &update->task);
 }
 
-static void fail_first(struct rf_update_queue *queue, struct rf_reply failure)
+static void fail_first(struct rf_patch_queue *queue, struct rf_reply failure)
 {
     queue->first->outcome = failure;
     queue->first->has_run = false;
     end_first(queue);
 }
 
-static void free_queue(struct rf_update_queue *queue)
+static void free_queue(struct rf_patch_queue *queue)
 {
-    struct rf_update_queue **link =
+    struct rf_patch_queue **link =
         bucket_of(queue->exchange.host, queue->exchange.one.client.row.key);
     while (*link != queue) {
         link = &(*link)->next;
@@ -57,14 +57,14 @@ static void free_queue(struct rf_update_queue *queue)
 
 /* ---- Folds ---- */
 
-static const struct rf_table *table_of(const struct rf_update_queue *queue)
+static const struct rf_table *table_of(const struct rf_patch_queue *queue)
 {
     const struct rf_view *view = rf_shard_view(queue->exchange.host->shard);
     return view == NULL ? NULL : rf_view_table_by_id(view, queue->exchange.one.client.table);
 }
 
 /* After a write with an unknown outcome nothing is repeated: the next agreement may complete it, and the updates would count twice. */
-static void fail_fold(struct rf_update_queue *queue, const struct rf_reply *reply)
+static void fail_fold(struct rf_patch_queue *queue, const struct rf_reply *reply)
 {
     for (; queue->n_folded != 0; queue->n_folded--) {
         struct rf_reply failure = {.rc = reply->rc, .acked = reply->acked, .needed = reply->needed};
@@ -77,7 +77,7 @@ static void fail_fold(struct rf_update_queue *queue, const struct rf_reply *repl
     begin_fold(queue);
 }
 
-static void end_fold(struct rf_update_queue *queue)
+static void end_fold(struct rf_patch_queue *queue)
 {
     for (; queue->n_folded != 0; queue->n_folded--) {
         end_first(queue);
@@ -88,7 +88,7 @@ static void end_fold(struct rf_update_queue *queue)
 /* All answers of a fold wait for its write, also the refusals: they may rest on a change that is never stored. */
 static void on_written(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    struct rf_update_queue *queue = (struct rf_update_queue *)op->exchange;
+    struct rf_patch_queue *queue = (struct rf_patch_queue *)op->exchange;
     if (reply->rc == RF_OK) {
         end_fold(queue);
     } else if (reply->rc == RF_PRECONDITION_FAILED && !reply->outcome_unknown) {
@@ -98,7 +98,7 @@ static void on_written(struct rf_item_op *op, const struct rf_reply *reply)
     }
 }
 
-static void write_folded(struct rf_update_queue *queue, const struct rf_folded *item, bool existed)
+static void write_folded(struct rf_patch_queue *queue, const struct rf_folded *item, bool existed)
 {
     struct rf_item_op *op = &queue->exchange.one;
     struct rf_slice    key = op->client.row.key;
@@ -114,17 +114,14 @@ static void write_folded(struct rf_update_queue *queue, const struct rf_folded *
     }
     struct rf_client_op write = {
         .kind = item->exists ? RF_CLIENT_PUT : RF_CLIENT_DELETE,
-        .keyed = true,
         .quorum = rf_majority_for(table_of(queue), false),
         .table = op->client.table,
         .row = {.key = rf_slice(blob->data, key.size),
                 .value = rf_slice(blob->data + key.size, value.size),
                 .blob = blob},
         .expiry_ms = item->expiry_ms == 0 ? RF_NEVER_EXPIRES : item->expiry_ms,
-        .conditional = true,
-        .lasts = existed && item->read->expiry_ms == 0,
-        .expects = item->read->version,
     };
+    rf_op_follow(&write, item->read, existed);
     rf_exchange_replace(op, &write);
     rf_blob_drop(blob);
     op->on_reply = on_written;
@@ -152,10 +149,10 @@ static enum rf_rc take_sibling(struct rf_plugin_use *conflict, struct rf_folded 
     return rc;
 }
 
-static void run_updates(struct rf_update_queue *queue, struct rf_folded *item)
+static void run_updates(struct rf_patch_queue *queue, struct rf_folded *item)
 {
-    struct rf_update *update = queue->first;
-    uint32_t          n = 0;
+    struct rf_patch *update = queue->first;
+    uint32_t         n = 0;
     for (uint64_t bytes = 0; n < queue->n_folded && bytes < FOLD_BYTES;
          n++, update = update->next) {
         bytes += item->value.size + update->sent.value.size;
@@ -168,9 +165,9 @@ static void run_updates(struct rf_update_queue *queue, struct rf_folded *item)
 
 static void on_read(struct rf_item_op *op, const struct rf_reply *reply)
 {
-    struct rf_update_queue *queue = (struct rf_update_queue *)op->exchange;
-    const struct rf_table  *table = table_of(queue);
-    bool                    exists = reply->rc == RF_OK;
+    struct rf_patch_queue *queue = (struct rf_patch_queue *)op->exchange;
+    const struct rf_table *table = table_of(queue);
+    bool                   exists = reply->rc == RF_OK;
     if (!exists && reply->rc != RF_ITEM_NOT_FOUND) {
         fail_fold(queue, &(struct rf_reply){
                              .rc = reply->rc, .acked = reply->acked, .needed = reply->needed});
@@ -204,7 +201,7 @@ static void on_read(struct rf_item_op *op, const struct rf_reply *reply)
 }
 
 /* A fold takes only the updates that have come before its read begins. A later one may follow a write that the read misses. */
-static void begin_fold(struct rf_update_queue *queue)
+static void begin_fold(struct rf_patch_queue *queue)
 {
     struct rf_shard_host *host = queue->exchange.host;
     struct rf_item_op    *op = &queue->exchange.one;
@@ -232,32 +229,32 @@ static void begin_fold(struct rf_update_queue *queue)
 
 /* ---- Life ---- */
 
-static struct rf_update_queue *new_queue(struct rf_shard_host *host, const struct rf_update *update)
+static struct rf_patch_queue *new_queue(struct rf_shard_host *host, const struct rf_patch *update)
 {
-    struct rf_update_queue *queue = RF_NEW(struct rf_update_queue);
-    struct rf_client_op     item = {.table = update->table, .row = update->sent};
+    struct rf_patch_queue *queue = RF_NEW(struct rf_patch_queue);
+    struct rf_client_op    item = {.table = update->table, .row = update->sent};
     if (queue == NULL || !rf_exchange_init_own(&queue->exchange, host, &item)) {
         rf_mem_free(queue);
         return NULL;
     }
-    struct rf_update_queue **bucket = bucket_of(host, update->sent.key);
+    struct rf_patch_queue **bucket = bucket_of(host, update->sent.key);
     queue->end = &queue->first;
     queue->next = *bucket;
     *bucket = queue;
     return queue;
 }
 
-static bool is_for(const struct rf_update_queue *queue, const struct rf_update *update)
+static bool is_for(const struct rf_patch_queue *queue, const struct rf_patch *update)
 {
     const struct rf_client_op *item = &queue->exchange.one.client;
     return item->table == update->table && rf_slice_eq(item->row.key, update->sent.key);
 }
 
-bool rf_update_enqueue(struct rf_task *task, struct rf_thread *thread)
+bool rf_patch_enqueue(struct rf_task *task, struct rf_thread *thread)
 {
-    struct rf_update       *update = (struct rf_update *)task;
-    struct rf_shard_host   *host = rf_shard_host_of(thread);
-    struct rf_update_queue *queue = *bucket_of(host, update->sent.key);
+    struct rf_patch       *update = (struct rf_patch *)task;
+    struct rf_shard_host  *host = rf_shard_host_of(thread);
+    struct rf_patch_queue *queue = *bucket_of(host, update->sent.key);
     while (queue != NULL && !is_for(queue, update)) {
         queue = queue->next;
     }
@@ -276,11 +273,11 @@ bool rf_update_enqueue(struct rf_task *task, struct rf_thread *thread)
     return false;
 }
 
-void rf_update_queues_free(struct rf_shard_host *host)
+void rf_patch_queues_free(struct rf_shard_host *host)
 {
     rf_assert(host->base.server->ended);
     for (uint32_t i = 0; i < RF_UPDATE_BUCKETS; i++) {
-        for (struct rf_update_queue *queue; (queue = host->clients->updates.queues[i]) != NULL;) {
+        for (struct rf_patch_queue *queue; (queue = host->clients->updates.queues[i]) != NULL;) {
             while (queue->first != NULL) {
                 end_first(queue);
             }

@@ -1,5 +1,5 @@
 /* PATCH: changes an item by the `update` of its table's plugin, or without a body only its expiry. The request's operation is a
- * task for the item's queue (server/http/update_queue.h), and its answer is made when that comes back. */
+ * task for the item's queue (server/http/patch_queue.h), and its answer is made when that comes back. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -7,10 +7,10 @@
 #include "plugins/call/conflict.h"
 #include "server/api/items/items.h"
 #include "server/http/access.h"
-#include "server/http/update_queue.h"
+#include "server/http/patch_queue.h"
 
 struct call {
-    struct rf_update update;
+    struct rf_patch update;
     /* The request. */
     struct rf_item_op      *op; /* for its own thread only */
     struct rf_precondition *precondition;
@@ -119,7 +119,7 @@ static bool change_item(const struct call *call, struct rf_folded *item,
     return reply->value != NULL || ttl_ms != 0;
 }
 
-static bool apply(struct rf_update *update, struct rf_folded *item)
+static bool apply(struct rf_patch *update, struct rf_folded *item)
 {
     struct call             *call = (struct call *)update;
     struct rf_conflict_reply reply = {0};
@@ -233,7 +233,7 @@ bool rf_api_make_update(struct rf_item_op *op, const struct rf_item_request *ite
     }
     bool touches = item->value_size == 0;
     *call = (struct call){
-        .update = {.task = {.run = rf_update_enqueue, .done = answer, .release = release},
+        .update = {.task = {.run = rf_patch_enqueue, .done = answer, .release = release},
                    .table = op->client.table,
                    .sent = op->client.row,
                    .conflict = rf_plugin_use_take(op->conflict),
