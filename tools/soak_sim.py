@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`./dev soak sim [SEEDS]`: runs so many fresh seeds of the simulator, in all scenarios of faults, with the model store, the
-real engine, storage engines with faults, tables with siblings, counters or key groups, conditional writes, and regions. All take backups, and a third begin with a restore.
+real engine, storage engines with faults, tables with siblings, counters or key groups, conditional writes, updates, and regions. All take backups, and a third begin with a restore.
 `./dev soak sim SEEDS FIRST STORE...` takes only these stores, such as
 "--siblings --engine". Short runs with different sizes find more than a few long ones. Prints the command
 of each run that breaks a promise, and goes on. The exit code is 0 when there was none."""
@@ -19,7 +19,7 @@ SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topolog
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"],
           ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"],
           ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"],
-          ["--neighbours"], ["--groups", "--siblings", "--neighbours"]]
+          ["--neighbours"], ["--groups", "--siblings", "--neighbours"], ["--folds"], ["--folds", "--conditional"]]
 STORES += [[*store, "--regions"] for store in ([], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"],
                                                ["--counters"], ["--groups", "--storage"], ["--neighbours"])]
 SECONDS = [8, 15, 20, 25, 32]
@@ -31,7 +31,7 @@ def options_of(seed, stores):
     dice = random.Random(seed)
     scenario = SCENARIOS[seed % len(SCENARIOS)]
     store = stores[seed // len(SCENARIOS) % len(stores)]
-    if scenario == "rot" and not {"--engine", "--storage", "--neighbours"} & set(store):
+    if scenario == "rot" and not {"--engine", "--storage", "--neighbours", "--folds"} & set(store):
         store = [*store, "--engine"]
     nodes = dice.choice([7, 8, 9, 9] if "--regions" in store else [3, 3, 4, 5, 7])
     # Giving a region up and building it again takes a while.

@@ -76,6 +76,8 @@ runs() {
     sweep 12 --seconds 10 --siblings --engine
     sweep 24 --seconds 15 --conditional
     sweep 8 --seconds 10 --conditional --engine
+    sweep 3 --seconds 8 --shards 1 --folds --scenario chaos
+    sweep 3 --seconds 8 --shards 1 --folds --scenario topology
     sweep 8 --seconds 10 --restore --scenario topology
     sweep 4 --seconds 10 --restore --scenario purge
     sweep 4 --seconds 10 --restore --scenario rot --engine --siblings
@@ -120,9 +122,9 @@ output=$(runs | tools/side_by_side.sh) || { printf '%s\n' "$output"; exit 1; }
 printf '%s\n' "$output"
 # The runs must reach what they are for: expired hints (S44), rows that comparisons brought, purged rows, rebuilt losses, backups, restores,
 # storage engines that roll back, stamps that are passed, digests of listings that match and that do not, changes that are read after a
-# power cut, and gaps. The few seeds of `commit` may miss one of these by chance.
+# power cut, gaps, and retries of updates. The few seeds of `commit` may miss one of these by chance.
 [ "$mode" != commit ] || exit 0
-for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed list_digests list_fetches feed_survivors feed_gaps; do
+for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

@@ -91,9 +91,13 @@ struct rf_client_op {
             struct rf_idem idem;   /* with an idempotency key: hash and body; else 0 */
             /* idem.body as commit 6b3692d made it, for records from before an upgrade. */
             uint8_t early_body[RF_IDEM_HASH];
+            bool    changes_nothing; /* only `completions` are to be agreed upon */
+            /* Each change has a completion. PRECONDITION_FAILED then leaves open whether the write takes effect: the next try finds out. */
+            bool is_repeatable;
             /* `expects` is of an item without a time to live: no replica forgets it before it is replaced. */
             bool              lasts;
-            struct rf_version expects; /* that of a strong read; hlc 0: the key has none */
+            struct rf_version expects;     /* that of a strong read; hlc 0: the key has none */
+            struct rf_slice   completions; /* drafts (format/completion.h); they lie in row.blob */
             /* Tables with siblings: what the client has seen, see struct rf_set_write. */
             struct rf_slice context;
         };
@@ -119,7 +123,17 @@ static inline bool rf_op_needs_majority(const struct rf_client_op *op)
 /* An earlier try or another coordinator may have stored the row, so the write must keep its version. */
 static inline bool rf_op_may_have_applied(const struct rf_client_op *op)
 {
-    return op->versioning != RF_BY_COORDINATOR;
+    return op->versioning != RF_BY_COORDINATOR && op->kind != RF_CLIENT_GET;
+}
+
+/* The read on which a conditional write rests. It shows only what a majority holds, whatever the table's quorums are. Borrows the blob. */
+static inline struct rf_client_op rf_op_read_for(const struct rf_client_op *write)
+{
+    return (struct rf_client_op){.kind = RF_CLIENT_GET,
+                                 .strong = true,
+                                 .versioning = RF_BY_CONDITION,
+                                 .table = write->table,
+                                 .row = {.key = write->row.key, .blob = write->row.blob}};
 }
 
 /* Makes a write succeed only as the next one after what a strong read has found. @param read the row of its reply */
@@ -248,7 +262,7 @@ struct rf_reply {
     struct rf_row            row; /* GET found: the item. GET of a deleted or expired one, and
                                       writes: version, expiry and flags only. Writes to tables with siblings: all
                                       that the key has now, also when there are too many; VALUE_REFUSED: value =
-                                      the plugin's reason */
+                                      the plugin's reason; PRECONDITION_FAILED: value = the completions that other tries have left */
     struct rf_version dot; /* writes to tables with siblings: the name of the client's write */
     uint64_t
                      next; /* listing: the next step begins at this token, behind row.key; row.value: encoded rows, all living */

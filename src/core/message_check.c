@@ -1,5 +1,6 @@
 #include "core/message_check.h"
 
+#include "format/completion.h"
 #include "format/set.h"
 #include "store_api/store_op.h"
 
@@ -24,10 +25,29 @@ static bool is_node(uint64_t node)
     return node != 0 && (node & 0xff) == 0;
 }
 
+/* The value of a PREPARE has the names of records, and that of an ACCEPT a proposal. */
+static bool check_completing(const struct rf_message *message)
+{
+    struct rf_slice        value = message->row.value;
+    struct rf_row_proposal proposal;
+    if (message->mode == RF_WRITE_PREPARE) {
+        return value.size % RF_IDEM_HASH == 0 &&
+               value.size / RF_IDEM_HASH <= RF_COMPLETION_KEYS_MAX + 1;
+    }
+    return message->mode == RF_WRITE_ACCEPT && is_item(&message->row) &&
+           value.size <= (size_t)2 * RF_IDEM_VALUE_MAX &&
+           rf_row_proposal_decode(value, &proposal) && rf_completions_check(proposal.decided) &&
+           rf_completions_check(proposal.pending);
+}
+
 static bool check_write(const struct rf_message *message)
 {
     const struct rf_row *row = &message->row;
     bool                 keyed = rf_idem_is_set(&message->idem);
+    if (message->idem.completes) {
+        return is_key(row->key) && row->version.hlc >> 63 == 0 && row->flags == 0 &&
+               check_completing(message);
+    }
     if (message->mode == RF_WRITE_RECALL) {
         return keyed && is_key(row->key) && row->value.size == 0;
     }

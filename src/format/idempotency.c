@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "format/codec.h"
 
+#define HAS_COMPLETIONS 0x80u /* among the flags of a proposal */
+
 void rf_idem_record_make(const struct rf_idem *idem, uint64_t token, const struct rf_row *row,
                          uint8_t ret_value[RF_IDEM_RECORD], struct rf_row *ret_record)
 {
@@ -42,15 +44,45 @@ struct rf_result rf_idem_record_open(const struct rf_row *row, struct rf_idem_re
     return rf_result(RF_OK);
 }
 
+void rf_row_proposal_encode(struct rf_buf *buf, const struct rf_row_proposal *proposal)
+{
+    rf_put_u8(buf, (uint8_t)(proposal->flags | HAS_COMPLETIONS));
+    rf_put_u32(buf, (uint32_t)proposal->decided.size);
+    rf_buf_append_slice(buf, proposal->decided);
+    rf_put_u32(buf, (uint32_t)proposal->pending.size);
+    rf_buf_append_slice(buf, proposal->pending);
+    rf_buf_append_slice(buf, proposal->value);
+}
+
+bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_proposal)
+{
+    struct rf_reader       reader = rf_reader(bytes);
+    uint8_t                flags = rf_get_u8(&reader);
+    struct rf_row_proposal proposal = {.flags = (uint8_t)(flags & ~HAS_COMPLETIONS)};
+    if ((flags & HAS_COMPLETIONS) != 0) {
+        proposal.decided = rf_get_bytes(&reader, rf_get_u32(&reader));
+        proposal.pending = rf_get_bytes(&reader, rf_get_u32(&reader));
+    }
+    proposal.value = reader.rest;
+    if (reader.bad || proposal.flags > RF_ROW_TOMBSTONE ||
+        proposal.value.size > (proposal.flags == 0 ? RF_IDEM_VALUE_MAX : 0)) {
+        return false;
+    }
+    *ret_proposal = proposal;
+    return true;
+}
+
 struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem, uint64_t token,
                                            const struct rf_row *row, struct rf_buf *space,
                                            struct rf_row *ret_record)
 {
     uint8_t fields[RF_IDEM_RECORD];
-    rf_assert(row->value.size <= RF_IDEM_VALUE_MAX && space->size == 0);
+    rf_assert((idem->completes || row->value.size <= RF_IDEM_VALUE_MAX) && space->size == 0);
     rf_idem_record_make(idem, token, row, fields, ret_record);
     rf_buf_append(space, fields, sizeof(fields));
-    rf_buf_append(space, &row->flags, 1);
+    if (!idem->completes) {
+        rf_buf_append(space, &row->flags, 1);
+    }
     rf_buf_append_slice(space, row->value);
     ret_record->value = rf_buf_slice(space);
     return rf_result(space->failed ? RF_NO_MEMORY : RF_OK);
@@ -58,16 +90,17 @@ struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem, uint64_t 
 
 bool rf_idem_record_row(const struct rf_row *record, struct rf_row *ret_row)
 {
-    struct rf_idem_record fields;
-    if (record->value.size <= RF_IDEM_RECORD || !rf_ok(rf_idem_record_open(record, &fields))) {
+    struct rf_idem_record  fields;
+    struct rf_row_proposal proposal;
+    if (!rf_ok(rf_idem_record_open(record, &fields)) ||
+        !rf_row_proposal_decode(rf_idem_record_rest(record), &proposal)) {
         return false;
     }
-    const uint8_t *flags = record->value.data + RF_IDEM_RECORD;
     *ret_row = (struct rf_row){
         .version = fields.version,
         .expiry_ms = fields.expiry_ms,
-        .flags = *flags,
-        .value = rf_slice(flags + 1, record->value.size - RF_IDEM_RECORD - 1),
+        .flags = proposal.flags,
+        .value = proposal.value,
     };
     return true;
 }
@@ -77,7 +110,9 @@ bool rf_idem_record_is_past(const struct rf_idem *idem, struct rf_version lowest
 {
     struct rf_row row;
     bool past = idem->whole && rf_idem_record_row(record, &row) && row.version.hlc < lowest.hlc;
-    record->value.size = past ? RF_IDEM_RECORD : record->value.size;
+    if (past) {
+        record->value.size = idem->completes ? record->value.size - row.value.size : RF_IDEM_RECORD;
+    }
     return past;
 }
 

@@ -24,7 +24,8 @@ struct rf_idem {
     uint64_t          until_ms;           /* the record may be forgotten then, since the epoch */
     uint64_t          now_ms;             /* the replica's time; not sent */
     bool
-        whole; /* of a conditional write: the record contains the row, and `body` is the version that it follows */
+         whole; /* of a conditional write: the record contains the row, and `body` is the version that it follows */
+    bool completes; /* with `whole`: it carries completions (format/completion.h) */
 };
 
 static inline bool rf_idem_is_set(const struct rf_idem *idem)
@@ -63,7 +64,29 @@ RF_CHECKED struct rf_result rf_idem_record_open(const struct rf_row   *row,
  * behind the fields above flags (1 byte) and value. */
 #define RF_IDEM_VALUE_MAX                                                                          \
     (8u * 1024 * 1024) /* bytes; one such record fits into a message of RF_COMPARE_RECORDS */
-/* As rf_idem_record_make. The record borrows `space`, which the caller frees. RF_OK or RF_NO_MEMORY. */
+/* The version of a proposal that only completes requests. No row has it. */
+#define RF_NO_ROW ((struct rf_version){1, 0})
+
+/* What such a record has behind its fields. */
+struct rf_row_proposal {
+    uint8_t flags; /* of the row */
+    struct rf_slice
+        decided; /* completions of an earlier proposal, which a replica stores when it accepts this one */
+    struct rf_slice pending; /* completions that hold if this one is decided */
+    struct rf_slice value;
+};
+
+void rf_row_proposal_encode(struct rf_buf *buf, const struct rf_row_proposal *proposal);
+/* ret_proposal borrows the bytes. False: they are none. */
+bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_proposal);
+/* The bytes behind the fields of a record that rf_idem_record_open takes. */
+static inline struct rf_slice rf_idem_record_rest(const struct rf_row *record)
+{
+    return rf_slice(record->value.data + RF_IDEM_RECORD, record->value.size - RF_IDEM_RECORD);
+}
+
+/* As rf_idem_record_make. With idem->completes, the row's value is an encoded proposal. The record borrows `space`, which the caller
+ * frees. RF_OK or RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem, uint64_t token,
                                                       const struct rf_row *row,
                                                       struct rf_buf       *space,
@@ -71,7 +94,7 @@ RF_CHECKED struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem
 /* The row in a record, without its key; it borrows the record. False: the record contains none. */
 bool rf_idem_record_row(const struct rf_row *record, struct rf_row *ret_row);
 /* A PREPARE has found the record of a conditional write: is its row below the versions that the new one may get? Then the item
- * has gone on since, and only the ballot still matters. The record loses its row, which is not sent back. */
+ * has gone on since, and only ballot and completions still matter. The record loses its row, which is not sent back. */
 bool rf_idem_record_is_past(const struct rf_idem *idem, struct rf_version lowest,
                             struct rf_row *record);
 

@@ -68,7 +68,7 @@ static void put_idem(uint8_t **to, const struct rf_message *message)
     put(to, idem->ballot.hlc, 8);
     put(to, idem->ballot.writer, 8);
     put(to, idem->until_ms, 8);
-    put(to, idem->whole || message->as_former_owner, 1);
+    put(to, idem->completes ? 2 : idem->whole || message->as_former_owner, 1);
 }
 
 static void put_request(uint8_t **to, const struct rf_message *message)
@@ -393,8 +393,11 @@ static void get_idem(struct rf_reader *reader, struct rf_idem *idem)
     idem->ballot.hlc = rf_get_u64(reader);
     idem->ballot.writer = rf_get_u64(reader);
     idem->until_ms = rf_get_u64(reader);
-    idem->whole = get_flag(reader);
-    reader->bad = reader->bad || idem->ballot.hlc == 0; /* without a ballot it is left out */
+    uint8_t contents = rf_get_u8(reader);
+    idem->whole = contents != 0;
+    idem->completes = contents == 2;
+    reader->bad =
+        reader->bad || contents > 2 || idem->ballot.hlc == 0; /* without a ballot it is left out */
 }
 
 static void get_request(struct rf_reader *reader, struct rf_message *message)
@@ -439,8 +442,8 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
         if (reader->rest.size >= IDEM_SIZE) {
             get_idem(reader, &message->idem);
         }
-        if (message->kind ==
-            RF_MSG_UPDATE) { /* releases up to 0.3 refuse an UPDATE with this flag */
+        /* Releases up to 0.3 refuse an UPDATE with this flag. */
+        if (message->kind == RF_MSG_UPDATE && !message->idem.completes) {
             message->as_former_owner = message->idem.whole;
             message->idem.whole = false;
         }

@@ -18,6 +18,7 @@ static const struct {
     {RF_FEATURE_STAMPS, "stamped writes"},
     {RF_FEATURE_UPDATES, "changes of a table's conflict plugin"},
     {RF_FEATURE_REGIONS, "regions"},
+    {RF_FEATURE_COMPLETIONS, "idempotency keys of updates and conditional writes"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

@@ -20,13 +20,14 @@ static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
     "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge|partial] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
-    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions]\n"
+    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions] [--folds]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
     "  --engine    the real database on a simulated disk, with power cuts\n"
     "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
     "  --neighbours  as --storage, beside a volatile table and another durable one; nodes crash together\n"
+    "  --folds       as --engine, beside a table whose clients send updates with idempotency keys, and repeat them\n"
     "  --groups    a table with a few large key groups, which replicas compare and copy in tiny messages\n"
     "  --regions   nodes and table are in regions, whose slow links are cut; the operator adds, retires and gives up regions\n"
     "  --siblings  a table that keeps concurrent values\n"
@@ -45,7 +46,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups, storage, neighbours, groups, regions;
+    bool        restore, no_backups, storage, neighbours, groups, regions, folds;
     const char *json, *plugin;
     char      **words; /* as given, up to a NULL */
     char        plugins[4096];
@@ -188,6 +189,8 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
         } else if (strcmp(argv[i], "--storage") == 0) {
             arguments->engine = true;
             arguments->storage = true;
+        } else if (strcmp(argv[i], "--folds") == 0) {
+            arguments->engine = arguments->folds = true;
         } else if (strcmp(argv[i], "--neighbours") == 0) {
             arguments->engine = arguments->storage = arguments->neighbours = true;
         } else if (strcmp(argv[i], "--groups") == 0) {
@@ -303,6 +306,7 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
         .engine = arguments->engine,
         .storage = arguments->storage,
         .neighbours = arguments->neighbours,
+        .folds = arguments->folds,
         .groups = arguments->groups,
         .regions = arguments->regions,
         .siblings = arguments->siblings,
@@ -342,6 +346,8 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->keyed_retries += one->keyed_retries;
     sum->replays += one->replays;
     sum->conflicts += one->conflicts;
+    sum->folded += one->folded;
+    sum->recalled += one->recalled;
     sum->unsure += one->unsure;
     sum->too_hard += one->too_hard;
     sum->read_repairs += one->read_repairs;
@@ -401,23 +407,24 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            " feed_survivors=%" PRIu64 " feed_gaps=%" PRIu64 " batches=%" PRIu64
            " rollbacks=%" PRIu64 " hedges=%" PRIu64 " fetches=%" PRIu64 " list_digests=%" PRIu64
            " list_fetches=%" PRIu64 " restamps=%" PRIu64 " keyed=%" PRIu64 " keyed_retries=%" PRIu64
-           " replays=%" PRIu64 " conflicts=%" PRIu64 " stamped=%" PRIu64 " passed=%" PRIu64
-           " unsure=%" PRIu64 " too_hard=%" PRIu64 " read_repairs=%" PRIu64 " hints_stored=%" PRIu64
-           " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64 " compared=%" PRIu64
-           " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64 " backups=%" PRIu64
-           " restores=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
-           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " replays=%" PRIu64 " conflicts=%" PRIu64 " folded=%" PRIu64 " recalled=%" PRIu64
+           " stamped=%" PRIu64 " passed=%" PRIu64 " unsure=%" PRIu64 " too_hard=%" PRIu64
+           " read_repairs=%" PRIu64 " hints_stored=%" PRIu64 " hints_replayed=%" PRIu64
+           " hints_expired=%" PRIu64 " compared=%" PRIu64 " repaired=%" PRIu64 " purged=%" PRIu64
+           " given_up=%" PRIu64 " backups=%" PRIu64 " restores=%" PRIu64 " explained=%" PRIu64
+           " events=%" PRIu64 " messages=%" PRIu64 " digest=%016" PRIx64
+           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
            sum->reads_checked, sum->crashes, sum->partitions, sum->cuts, sum->regions_lost,
            sum->layouts, sum->commands, sum->disks_lost, sum->renewed, sum->late_requests,
            sum->flushes, sum->cold_reads, sum->damages, sum->rebuilt_losses, sum->feed_survivors,
            sum->feed_gaps, sum->batches, sum->rollbacks, sum->hedges, sum->fetches,
            sum->list_digests, sum->list_fetches, sum->restamps, sum->keyed, sum->keyed_retries,
-           sum->replays, sum->conflicts, sum->stamped, sum->passed, sum->unsure, sum->too_hard,
-           sum->read_repairs, sum->hints_stored, sum->hints_replayed, sum->hints_expired,
-           sum->compared, sum->repaired, sum->purged, sum->given_up, sum->backups, sum->restores,
-           sum->explained, sum->events, sum->messages, sum->digest, (double)sum->simulated_us / 1e6,
-           seconds, (double)sum->simulated_us / 1e6 / seconds);
+           sum->replays, sum->conflicts, sum->folded, sum->recalled, sum->stamped, sum->passed,
+           sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored, sum->hints_replayed,
+           sum->hints_expired, sum->compared, sum->repaired, sum->purged, sum->given_up,
+           sum->backups, sum->restores, sum->explained, sum->events, sum->messages, sum->digest,
+           (double)sum->simulated_us / 1e6, seconds, (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {
         fprintf(file,

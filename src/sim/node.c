@@ -102,6 +102,9 @@ void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
         rf_sim_store_set_layout(node->store, machine, table->id, table->layout,
                                 table->side[1].serving != NULL);
     }
+    if (event->kind == RF_EV_VIEW && machine < sim->options.n_shards && node->store != NULL) {
+        rf_sim_store_set_completions(node->store, machine, event->as.view->has_completions);
+    }
     rf_sim_push(sim, node, machine, event);
 }
 
@@ -581,6 +584,7 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
         .engine = sim->options.engine,
         .storage = sim->options.storage,
         .neighbours = sim->options.neighbours,
+        .folds = sim->options.folds,
         .node = node->id,
         .seed = rf_rng_next(&sim->rng),
         .n_shards = sim->options.n_shards,

@@ -39,6 +39,7 @@ struct rf_sim_options {
     bool restores;    /* the run begins with a restore */
     bool engine;      /* the real database on a simulated disk */
     bool neighbours;  /* with `storage`: there is a volatile table and another durable one, too */
+    bool folds;       /* with `engine`: there is a table whose items are updated, too */
     bool storage;     /* with `engine`: the table has storage engines with faults */
     bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
     bool regions;     /* the nodes are in three regions, and so is the table */
@@ -52,8 +53,9 @@ struct rf_sim_result {
     uint64_t events, steps, messages;
     uint64_t requests, acked, failed, unknown, reads_checked;
     uint64_t keyed, replays,
-        conflicts; /* writes with an idempotency key; completed under the version of
+        conflicts;             /* writes with an idempotency key; completed under the version of
                                            a former request; refused for another content */
+    uint64_t folded, recalled; /* tries of updates that got an outcome; that of another try */
     uint64_t keyed_retries;
     uint64_t stamped, passed; /* stamped writes; those whose client heard that it may fall back */
     uint64_t crashes, partitions;

@@ -124,6 +124,7 @@ struct rf_sim_view {
 #define RF_SIM_LISTER UINT64_MAX /* the handle of its requests */
 #define RF_SIM_BACKUP (RF_SIM_LISTER - 1)
 #define RF_SIM_RESTORER (RF_SIM_BACKUP - RF_SIM_KEYS_MAX) /* plus the number of the key */
+#define RF_SIM_FOLDER (RF_SIM_RESTORER - RF_SIM_KEYS_MAX) /* likewise */
 
 /* A key of the neighbouring tables; neighbours.c. */
 #define RF_SIM_NEIGHBOURS 128u
@@ -328,6 +329,7 @@ struct rf_sim {
     struct rf_sim_backup    backup;
     struct rf_sim_restore   restore;
     struct rf_sim_neighbour neighbours[RF_SIM_NEIGHBOURS];
+    struct rf_sim_folds    *folds;     /* folds.c; NULL before the first update */
     uint64_t                latest_ms; /* the highest time that any node's clock has shown */
     struct rf_sim_seen     *seen;      /* hash table, open addressing */
     uint32_t                n_seen, cap_seen;
@@ -724,5 +726,14 @@ static inline uint16_t rf_sim_vnodes(const struct rf_sim *sim)
     uint16_t usual = sim->n_nodes > 64 ? 256 : 16;
     return sim->options.vnodes != 0 ? (uint16_t)sim->options.vnodes : usual;
 }
+
+/* ---- folds.c */
+void rf_sim_maybe_fold(struct rf_sim *sim, uint32_t node);
+void rf_sim_folds_reply(struct rf_sim *sim, uint32_t node, const struct rf_reply *reply);
+/* The node has crashed. */
+void rf_sim_folds_lost(struct rf_sim *sim, uint32_t node);
+/* An operator has accepted that items may be lost. */
+void rf_sim_folds_excuse(struct rf_sim *sim);
+void rf_sim_folds_fini(struct rf_sim *sim);
 
 #endif

@@ -282,6 +282,11 @@ static void add_neighbours(struct rf_sim_store *store)
 bool rf_sim_store_open(struct rf_sim_store *store, char why[512])
 {
     bool opened = open_store(store, why);
+    if (opened && store->config.folds) {
+        struct rf_table_policy policy = {
+            .id = RF_SIM_FOLDED, .bloom_bits_per_key = 10, .compaction = store->config.compaction};
+        rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
+    }
     if (opened && store->config.neighbours) {
         add_neighbours(store);
     }
@@ -364,6 +369,15 @@ void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_
         rf_store_set_layout(rf_db_store(store->db, shard), table, layout, moves);
     } else {
         rf_model_set_layout(store->models[shard], layout, moves);
+    }
+}
+
+void rf_sim_store_set_completions(struct rf_sim_store *store, uint32_t shard, bool has_completions)
+{
+    if (store->config.engine) {
+        rf_store_set_completions(rf_db_store(store->db, shard), has_completions);
+    } else {
+        rf_model_set_completions(store->models[shard], has_completions);
     }
 }
 

@@ -17,13 +17,14 @@
 #define RF_SIM_VOLATILE 4712u
 #define RF_SIM_DURABLE 4713u
 #define RF_SIM_NEIGHBOUR_GRACE_MS 10000u
+#define RF_SIM_FOLDED 4714u /* of --folds; it keeps its tombstones */
 
 struct rf_sim_store;
 
 struct rf_sim_store_config {
     bool                 engine;  /* the real one */
     bool                 storage; /* its table has a storage engine, too (engines.h) */
-    bool                 neighbours;
+    bool                 neighbours, folds;
     uint64_t             node;   /* the node's id */
     struct rf_key_groups groups; /* of its table */
     uint64_t             seed;
@@ -83,6 +84,8 @@ struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store);
 /* As rf_store_set_outage. The real database only. */
 void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
                              uint64_t wall_ms);
+/* As rf_store_set_completions. */
+void rf_sim_store_set_completions(struct rf_sim_store *store, uint32_t shard, bool has_completions);
 /* As rf_store_set_layout. */
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
                              uint64_t layout, bool moves);

@@ -50,14 +50,15 @@ static struct rf_table neighbour(const struct rf_sim *sim, uint64_t id)
 {
     uint8_t quorum = (uint8_t)(sim->table.side[0].copies / 2 + 1);
     return (struct rf_table){.id = id,
-                             .name = {id == RF_SIM_VOLATILE ? 'u' : 'v'},
+                             .name = {(char)('u' + id - RF_SIM_VOLATILE)},
                              .layout = 1,
                              .side[0].copies = sim->table.side[0].copies,
                              .side[0].write_quorum = quorum,
                              .side[0].read_quorum = quorum,
                              .read_repair_confirm = true,
                              .is_volatile = id == RF_SIM_VOLATILE,
-                             .tombstone_grace_ms = RF_SIM_NEIGHBOUR_GRACE_MS,
+                             .tombstone_grace_ms =
+                                 id == RF_SIM_FOLDED ? 0 : RF_SIM_NEIGHBOUR_GRACE_MS,
                              .side[0].placement = sim->table.side[0].placement};
 }
 
@@ -66,10 +67,17 @@ static struct rf_view *build_view(const struct rf_sim *sim, const struct rf_cont
     struct rf_view *view = NULL;
     uint64_t        cluster = rf_control_cluster(control);
     uint64_t        seed = rf_hash64(rf_slice(&cluster, sizeof(cluster)), 0);
-    struct rf_table tables[] = {rf_sim_table_in(sim, rf_control_map(control)),
-                                neighbour(sim, RF_SIM_VOLATILE), neighbour(sim, RF_SIM_DURABLE)};
-    rf_assert(rf_ok(
-        rf_control_view(control, seed, tables, sim->options.neighbours ? 3 : 1, NULL, &view)));
+    struct rf_table tables[4] = {rf_sim_table_in(sim, rf_control_map(control)),
+                                 neighbour(sim, RF_SIM_VOLATILE), neighbour(sim, RF_SIM_DURABLE)};
+    uint32_t        n_tables = sim->options.neighbours ? 3 : 1;
+    if (sim->options.folds) {
+        tables[n_tables++] = neighbour(sim, RF_SIM_FOLDED);
+    }
+    rf_assert(rf_ok(rf_control_view(control, seed, tables, n_tables, NULL, &view)));
+    /* Some clusters get completions with a later map or never, as in an upgrade. */
+    view->has_completions =
+        view->has_completions && (sim->options.seed % 7 < 5 ||
+                                  rf_control_map(control)->epoch > 3 + sim->options.seed / 7 % 8);
     return view;
 }
 

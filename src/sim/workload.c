@@ -537,6 +537,7 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     rf_sim_maybe_back_up(sim, node);
     rf_sim_maybe_restore_late(sim, node);
     rf_sim_maybe_visit_neighbours(sim, node);
+    rf_sim_maybe_fold(sim, node);
     uint64_t former = to_repeat(sim, client);
     if (former != 0 && may_repeat(sim, former, node)) {
         sim->clients[client].op = try_again(sim, client, node, former);
@@ -780,8 +781,10 @@ static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
         rf_sim_listed(sim, reply, disturbed);
     } else if (reply->client == RF_SIM_BACKUP) {
         rf_sim_backed_up(sim, reply, disturbed || !sim->load);
-    } else if (reply->client < RF_SIM_RESTORER) {
+    } else if (reply->client < RF_SIM_FOLDER) {
         rf_sim_neighbour_reply(sim, reply);
+    } else if (reply->client < RF_SIM_RESTORER) {
+        rf_sim_folds_reply(sim, node->index, reply);
     } else {
         rf_sim_restored(sim, reply);
     }
@@ -835,6 +838,7 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
 
 void rf_sim_clients_lost(struct rf_sim *sim, uint32_t node)
 {
+    rf_sim_folds_lost(sim, node);
     sim->listing.runs = sim->listing.runs && sim->listing.node != node;
     sim->backup.waits = sim->backup.waits && sim->backup.listing.node != node;
     for (uint32_t c = 0; c < sim->n_clients; c++) {
@@ -852,6 +856,7 @@ void rf_sim_clients_lost(struct rf_sim *sim, uint32_t node)
 
 void rf_sim_workload_fini(struct rf_sim *sim)
 {
+    rf_sim_folds_fini(sim);
     rf_buf_fini(&sim->contexts);
     rf_buf_fini(&sim->covered);
     rf_buf_fini(&sim->blind);

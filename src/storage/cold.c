@@ -96,6 +96,11 @@ void rf_cold_free(struct rf_store *store, struct rf_cold_read *read)
 {
     fini_lookup(&read->row);
     fini_lookup(&read->record);
+    for (struct cold_recall *recall; (recall = read->recalls) != NULL;) {
+        read->recalls = recall->next;
+        fini_lookup(&recall->one);
+        rf_mem_free(recall);
+    }
     rf_part_scan_free(read->scan);
     rf_blob_drop(rf_store_op_blob(&read->op));
     rf_instance_read_end(&read->engine.held);
@@ -189,6 +194,31 @@ static bool take_lookup(struct rf_store *store, struct cold_lookup *one,
     return true;
 }
 
+/* Takes the look-ups of all further records that may be there. */
+static bool take_recalls(struct rf_store *store, struct rf_cold_read *read)
+{
+    uint8_t          name[RF_IDEM_HASH];
+    struct rf_lookup lookup;
+    for (uint32_t i = 0; i < rf_recall_count(&read->op); i = rf_recall_next(i, &lookup)) {
+        rf_recall_search(store, &read->op, i, name, &lookup);
+        if (lookup.found == RF_FIND_ABSENT) {
+            continue;
+        }
+        struct cold_recall *recall = RF_NEW(struct cold_recall);
+        if (recall == NULL) {
+            return false;
+        }
+        recall->next = read->recalls;
+        read->recalls = recall;
+        memcpy(recall->name, name, RF_IDEM_HASH);
+        if (!take_lookup(store, &recall->one, &lookup, RF_TABLE_IDEMPOTENCY,
+                         rf_slice(recall->name, RF_IDEM_HASH))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op *op,
                                const struct rf_lookup *row, const struct rf_lookup *record)
 {
@@ -198,7 +228,8 @@ struct rf_result rf_cold_start(struct rf_store *store, const struct rf_store_op 
     rf_assert((idem == NULL) == (record == NULL));
     if (!take_lookup(store, &read->row, row, op->table, rf_store_op_key(&read->op)) ||
         (record != NULL && !take_lookup(store, &read->record, record, RF_TABLE_IDEMPOTENCY,
-                                        rf_slice(idem->hash, RF_IDEM_HASH)))) {
+                                        rf_slice(idem->hash, RF_IDEM_HASH))) ||
+        !take_recalls(store, read)) {
         rf_cold_free(store, read);
         return rf_result(RF_NO_MEMORY);
     }
@@ -276,6 +307,9 @@ void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
     }
     ask_files(&read->row);
     ask_files(&read->record);
+    for (struct cold_recall *recall = read->recalls; recall != NULL; recall = recall->next) {
+        ask_files(&recall->one);
+    }
     if (of_engine) {
         rf_cold_engine_run(read);
     }
@@ -335,7 +369,14 @@ static struct rf_result finish(struct rf_store *store, struct rf_cold_read *read
         return rf_store_finish(store, &read->op, &read->row.lookup, NULL, done);
     }
     judge(store, &read->record, RF_TABLE_IDEMPOTENCY);
-    return rf_store_finish(store, &read->op, &read->row.lookup, &read->record.lookup, done);
+    for (struct cold_recall *recall = read->recalls; recall != NULL; recall = recall->next) {
+        judge(store, &recall->one, RF_TABLE_IDEMPOTENCY);
+        rf_recall_note(store, &read->op, &recall->one.lookup);
+    }
+    struct rf_result result =
+        rf_store_finish(store, &read->op, &read->row.lookup, &read->record.lookup, done);
+    rf_recall_end(store);
+    return result;
 }
 
 void rf_cold_end_without(struct rf_store *store, struct rf_cold_read *read)
@@ -369,6 +410,9 @@ void rf_store_cold_end(struct rf_store *store, struct rf_cold_read *read)
     for (uint32_t i = 0; i < 2; i++) {
         rf_sst_block_offer(&read->row.room.blocks[i], store->tables.block_cache);
         rf_sst_block_offer(&read->record.room.blocks[i], store->tables.block_cache);
+        for (struct cold_recall *recall = read->recalls; recall != NULL; recall = recall->next) {
+            rf_sst_block_offer(&recall->one.room.blocks[i], store->tables.block_cache);
+        }
     }
     rf_cold_free(store, read);
     run_waiters(store, waiters);

@@ -15,6 +15,13 @@ struct cold_lookup {
     uint32_t              n_files;
 };
 
+/* One of the further records that a PREPARE names. */
+struct cold_recall {
+    struct cold_recall *next;
+    uint8_t             name[RF_IDEM_HASH];
+    struct cold_lookup  one;
+};
+
 /* Of an operation that calls a storage engine (cold_engine.c). */
 struct rf_engine_read {
     struct rf_instance_read held;
@@ -35,7 +42,8 @@ struct rf_cold_read {
     struct cold_lookup   row;
     struct cold_lookup   record; /* of the operation's idempotency key. It belongs to one key, whose
                                     operations wait, so that it does not change */
-    struct rf_part_scan *scan;   /* NULL: an operation on a key */
+    struct cold_recall  *recalls;
+    struct rf_part_scan *scan; /* NULL: an operation on a key */
     uint64_t
          losses_over; /* tables.losses.over at the start; if it changes, the look-up is repeated */
     bool late;        /* nobody waits for it any more, so the disk was not asked */

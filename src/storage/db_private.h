@@ -77,6 +77,12 @@ struct rf_stamps {
     uint64_t n_losses, losses_ms; /* so many losses were known at this time; 0: no time is known */
 };
 
+/* What the PREPARE that is being performed has found under the names in its value. */
+struct rf_recalled {
+    struct rf_buf records;
+    bool          cannot_say;
+};
+
 struct rf_store {
     uint32_t              magic;
     struct rf_place       place;
@@ -91,6 +97,8 @@ struct rf_store {
     struct rf_promises  promises;
     struct rf_promised *promised; /* of the node, by partition */
     struct rf_renewal   renewal;
+    struct rf_recalled  recalled;
+    bool                has_completions;
     struct rf_dots      dots;
     struct rf_marks_log marks;
     uint64_t applies, reads, scans, newer, memtable_hits, cannot_say, healed; /* since the start */
@@ -120,6 +128,26 @@ static inline struct rf_store *rf_store_of_partition(struct rf_db *db, uint32_t 
 {
     return &db->stores[rf_shard_of(&db->home, partition)];
 }
+
+/* ---- completions.c */
+/* The further look-ups that an operation may need: for each name its completion, and then the large value of that. */
+uint32_t               rf_recall_count(const struct rf_store_op *op);
+static inline uint32_t rf_recall_next(uint32_t index, const struct rf_lookup *lookup)
+{
+    return index + (index % 2 == 0 && lookup->found == RF_FIND_ABSENT ? 2 : 1);
+}
+/* One of them, as far as it goes without the disk. It borrows ret_name and the room for rows. */
+void rf_recall_search(struct rf_store *store, const struct rf_store_op *op, uint32_t index,
+                      uint8_t ret_name[RF_IDEM_HASH], struct rf_lookup *ret_lookup);
+/* Adds the result of one to store->recalled, which rf_recall_end empties. */
+void rf_recall_note(struct rf_store *store, const struct rf_store_op *op,
+                    const struct rf_lookup *lookup);
+void rf_recall_end(struct rf_store *store);
+/* Searches and notes all. False: one needs the disk. */
+bool rf_recall_all(struct rf_store *store, const struct rf_store_op *op);
+/* As rf_store_put, for each record of a list. */
+enum rf_store_status rf_store_put_completions(struct rf_store *store, uint64_t token,
+                                              struct rf_slice list, uint64_t *ret_seq);
 
 /* ---- recovery.c */
 /* Reads the directory: manifests, files, logs. Blocks. */

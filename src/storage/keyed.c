@@ -4,6 +4,7 @@
  *
  * Promises are kept in memory, and bind later runs as well: a row of RF_TABLE_META holds for each partition a
  * version above which no ballot was promised. This ceiling is written ahead, so that promises need not wait for a sync. */
+#include "format/completion.h"
 #include "storage/db_private.h"
 
 #define AHEAD (UINT64_C(500) << RF_HLC_COUNTER_BITS) /* half a second of ballots with one row */
@@ -216,7 +217,7 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
     rf_assert(record != NULL && rf_idem_is_set(&op->as.paxos.idem));
     const struct rf_version higher = followed(store, op, record);
     if (row->found == RF_FIND_CANNOT_SAY || record->found == RF_FIND_CANNOT_SAY ||
-        is_doubtful(store, &op->as.paxos.idem, op->token)) {
+        store->recalled.cannot_say || is_doubtful(store, &op->as.paxos.idem, op->token)) {
         store->cannot_say++;
         done->status = RF_STORE_CANNOT_SAY;
         return rf_result(RF_OK);
@@ -228,16 +229,23 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
     }
     struct rf_row known = record->search.best;
     bool          seen = is_known(&op->as.paxos.idem, record);
-    if (!seen || rf_idem_record_is_past(&op->as.paxos.idem, op->as.paxos.row.version, &known)) {
+    if (!seen || rf_idem_record_is_past(&op->as.paxos.idem, op->as.paxos.row.version, &known) ||
+        op->as.paxos.idem.completes) {
         struct rf_version newer = newer_than_stamp(store, op, row);
         if (newer.hlc != 0) {
             return answer_newer(store, newer, done);
         }
     }
-    if (!seen) {
+    struct rf_buf *recalled = &store->recalled.records;
+    if (!seen && recalled->size == 0 && !recalled->failed) {
         return promise(store, op, RF_STORE_PROMISED, 0, done);
     }
-    return rf_ok(rf_row_copy(&known, &done->as.prepare.record))
+    if (seen && op->as.paxos.idem.completes) {
+        rf_row_encode(recalled, &known);
+    }
+    return rf_ok(op->as.paxos.idem.completes
+                     ? rf_completions_wrap(recalled, &op->as.paxos.idem, &done->as.prepare.record)
+                     : rf_row_copy(&known, &done->as.prepare.record))
                ? promise(store, op, RF_STORE_SEEN, record->search.seq, done)
                : rf_result(RF_OK); /* FAILED */
 }
@@ -314,10 +322,19 @@ struct rf_result rf_store_accept(struct rf_store *store, const struct rf_store_o
         done->status = RF_STORE_OVERTAKEN;
         return rf_result(RF_OK);
     }
-    done->status =
-        paxos->idem.whole && rf_store_is_full(store, op, &paxos->row, RF_APPLY_MERGE)
-            ? RF_STORE_FULL
-            : put_record(store, &paxos->idem, &paxos->row, RF_APPLY_MERGE, &record->search, &seq);
+    struct rf_row          row = paxos->row;
+    struct rf_row_proposal proposal = {0};
+    if (paxos->idem.completes && rf_row_proposal_decode(row.value, &proposal)) {
+        row.flags = proposal.flags;
+    }
+    /* The completions come first in the log, so a replica that has the record has them, too. */
+    done->status = paxos->idem.whole && rf_store_is_full(store, op, &row, RF_APPLY_MERGE)
+                       ? RF_STORE_FULL
+                       : rf_store_put_completions(store, op->token, proposal.decided, &seq);
+    if (done->status == RF_STORE_STORED) {
+        done->status =
+            put_record(store, &paxos->idem, &paxos->row, RF_APPLY_MERGE, &record->search, &seq);
+    }
     return done->status == RF_STORE_STORED
                ? rf_log_queue_wait(
                      &store->log, rf_tables_find(&store->tables, op->table)->policy.sync, seq, done)

@@ -113,9 +113,18 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
     found->moves = moves;
 }
 
+void rf_store_set_completions(struct rf_store *store, bool has_completions)
+{
+    store->has_completions = has_completions;
+}
+
 static bool is_refused(const struct rf_store *store, const struct rf_store_table *table,
                        const struct rf_store_op *op)
 {
+    if ((op->kind == RF_STORE_PREPARE || op->kind == RF_STORE_ACCEPT) &&
+        rf_paxos_differs(&op->as.paxos, store->has_completions)) {
+        return true;
+    }
     if (table->policy.dropped || op->layout == 0) {
         return table->policy.dropped;
     }
@@ -427,6 +436,8 @@ static struct rf_result start_on_key(struct rf_store *store, struct rf_store_tab
     struct rf_lookup row, found;
     store->applies += op->kind == RF_STORE_APPLY;
     store->reads += op->kind == RF_STORE_READ;
+    bool recalls = op->kind == RF_STORE_PREPARE;
+    bool cold = recalls && !rf_recall_all(store, op);
     find_row(store, table, op, &row);
     const struct rf_idem   *idem = rf_store_op_idem(op);
     const struct rf_lookup *record = NULL;
@@ -434,9 +445,13 @@ static struct rf_result start_on_key(struct rf_store *store, struct rf_store_tab
         find_record(store, op, idem, &found);
         record = &found;
     }
-    bool cold = row.found == RF_FIND_COLD || (record != NULL && record->found == RF_FIND_COLD);
-    return cold ? rf_cold_start(store, op, &row, record)
-                : dispatch(store, table, op, &row, record, done);
+    cold = cold || row.found == RF_FIND_COLD || (record != NULL && record->found == RF_FIND_COLD);
+    struct rf_result result = cold ? rf_cold_start(store, op, &row, record)
+                                   : dispatch(store, table, op, &row, record, done);
+    if (recalls) {
+        rf_recall_end(store);
+    }
+    return result;
 }
 
 struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op *op,

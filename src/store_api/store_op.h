@@ -211,12 +211,22 @@ struct rf_read_done {
  * promised last: STORED, OVERTAKEN or FULL. With idem.whole the record contains the whole row. The
  * row does not become visible: that takes an APPLY.
  *
+ * With idem.completes, the value of a PREPARE names further records, and SEEN brings all that are there (rf_completions_wrap). A
+ * newer row refuses it whatever the record is. The value of an ACCEPT is a proposal, whose decided completions are stored, too.
+ * With idem.whole, the answer is DIFFERS unless idem.completes agrees with the store's view of the cluster.
+ *
  * RECALL asks whether there is a record, and changes nothing: SEEN, ABSENT or CANNOT_SAY. */
 struct rf_paxos_op {
-    /* The write that is proposed. It has a value only in an ACCEPT with idem.whole. */
+    /* The write that is proposed. It has a value only in an ACCEPT with idem.whole, or with idem.completes. */
     struct rf_row  row;
     struct rf_idem idem;
 };
+
+/* Conditional writes with completions and those without would not see each other. */
+static inline bool rf_paxos_differs(const struct rf_paxos_op *op, bool has_completions)
+{
+    return op->idem.whole && op->idem.completes != has_completions;
+}
 
 struct rf_prepare_done {
     /* NEWER: the next ballot must be above this. */

@@ -139,9 +139,21 @@ def regions(cluster, lacks):
     check_setting(cluster, lacks, "spread", "replication: {regions: {main: 3}, quorum: local}", "regions")
 
 
+def completions(cluster, lacks):
+    """The refusal has the words by which clients know that of release 0.3."""
+    def count(node):
+        return node.request("PATCH", "/api/v1/item?key=once", json=[{"op": "incr", "path": ""}], headers={"Idempotency-Key": "k"})
+
+    if lacks:
+        answer = count(cluster.nodes[0])
+        assert answer.status_code == 400 and "Idempotency-Key" in answer.json()["detail"], answer.text
+    else:
+        assert [until(lambda node=node: count(node), "the key is taken").text for node in cluster.nodes] == ["1"] * 3
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
          "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps, "UPDATES": updates,
-         "REGIONS": regions}
+         "REGIONS": regions, "COMPLETIONS": completions}
 
 
 # The settings of tables that all releases know.

@@ -66,7 +66,7 @@ def test_wrong_requests(shared):
              (node.request("PUT", ITEMS + "w?key=other", data=b"x"), 400),
              (node.request("PUT", ITEMS + "w?surprise=1", data=b"x"), 400), (put(node, "k" * 2049, b"x"), 422),
              (put(node, "w", b"x", If_Match='"a"', If_None_Match="*"), 412), (put(node, "w", b"x", If_None_Match='"a'), 400),
-             (put(node, "w", b"x", If_Match=""), 400), (put(node, "w", b"x", If_Match="*", Idempotency_Key="k"), 400)]
+             (put(node, "w", b"x", If_Match=""), 400), (put(node, "w", b"x", If_Match="*", Idempotency_Key="k", Ringfort_Stamp="1"), 400)]
     assert [(answer.status_code, answer.text) for answer, status in wrong if answer.status_code != status] == []
     assert get(node, "w").status_code == 404
 

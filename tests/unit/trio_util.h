@@ -93,7 +93,7 @@ static inline void take_effect(struct bench *bench, uint32_t node, struct rf_eff
     } else if (effect->kind == RF_FX_SEND) {
         event.as.message.link = node + 1; /* the link for the answers */
         put_event(bench, node, (uint32_t)(effect->node >> 12) - 1, &event);
-    } else {
+    } else if (effect->kind != RF_FX_DIFFERS) { /* that one is for the control machine */
         assert_int_equal(RF_FX_ANSWER, effect->kind);
         put_event(bench, node, (uint32_t)effect->as.message.link - 1, &event);
     }
@@ -196,6 +196,14 @@ static inline int set_up_table(void **state, const struct rf_table *table)
     return 0;
 }
 
+static inline void set_completions(struct bench *bench, bool has_completions)
+{
+    bench->view->has_completions = has_completions;
+    for (uint32_t i = 0; i < NODES; i++) {
+        rf_model_set_completions(bench->stores[i], has_completions);
+    }
+}
+
 static inline int tear_down(void **state)
 {
     struct bench *bench = *state;
@@ -239,6 +247,12 @@ static inline bool is_commit(const struct delivery *one)
 {
     const struct rf_message *message = &one->event.as.message;
     return message->kind == RF_MSG_WRITE && message->mode == RF_APPLY_MERGE;
+}
+
+static inline bool is_accept(const struct delivery *one)
+{
+    const struct rf_message *message = &one->event.as.message;
+    return message->kind == RF_MSG_WRITE && message->mode == RF_WRITE_ACCEPT;
 }
 
 #endif

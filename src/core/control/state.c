@@ -99,10 +99,12 @@ static struct rf_result get_departed(struct rf_control *control, struct rf_reade
 
 static void encode_state(const struct rf_control *control, struct rf_buf *buf)
 {
-    /* Without the feature, the node may still go back to a release that cannot read the format. */
+    /* Without its feature, the node may still go back to a release that cannot read a format. */
     bool skipped = control->maps.skipped_to != 0 &&
                    (rf_maps_newest(control)->features & RF_FEATURE_REGIONS) != 0;
-    bool departed = control->calls.n_departed != 0 && rf_map_was_recovered(rf_maps_newest(control));
+    bool departed = control->calls.n_departed != 0 &&
+                    rf_map_was_recovered(rf_maps_newest(control)) &&
+                    (rf_maps_newest(control)->features & RF_FEATURE_COMPLETIONS) != 0;
     bool doubts = control->witness.accepted_ms != 0 || has_rival(control) || skipped || departed;
     rf_assert(control->cluster != 0);
     rf_put_u8(buf, departed  ? STATE_FORMAT_DEPARTED

@@ -13,6 +13,9 @@ static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_cl
     if (rf_op_is_conditional(op) && rf_table_is_local(table)) {
         return RF_QUORUM_IS_LOCAL;
     }
+    if (rf_op_is_conditional(op) && table->keeps_siblings) { /* the table has just changed */
+        return RF_BAD_REQUEST;
+    }
     return table->side[0].serving == NULL ? RF_QUORUM_UNAVAILABLE : RF_OK;
 }
 
@@ -25,6 +28,9 @@ static enum rf_rc refusal(const struct rf_shard *shard, const struct rf_table *t
     enum rf_rc rc = shard->view == NULL ? RF_STARTING : table_refusal(table, op);
     if (rc != RF_OK) {
         return rc;
+    }
+    if (rf_op_is_conditional(op) && op->completions.size != 0 && !shard->view->has_completions) {
+        return RF_STARTING; /* the thread of the request has a newer view */
     }
     bool refused = op->kind == RF_CLIENT_RESTORE ? rf_shard_clock(shard) != RF_CLOCK_RIGHT
                                                  : stamps && rf_shard_clock(shard) == RF_CLOCK_OFF;
@@ -183,8 +189,9 @@ static const struct rf_slot_ops *write_ops_of(const struct rf_client_op *op,
         return table->keeps_siblings ? &rf_update_ops : &rf_write_ops;
     case RF_BY_STAMP:
         return &rf_stamped_ops;
-    case RF_BY_KEY:
     case RF_BY_CONDITION:
+        return &rf_keyed_ops;
+    case RF_BY_KEY:
         return table->keeps_siblings && !table->performs_once ? &rf_update_ops : &rf_keyed_ops;
     }
     rf_unreachable();

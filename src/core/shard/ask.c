@@ -138,10 +138,14 @@ void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
     rf_assert(kind == RF_STORE_PREPARE || kind == RF_STORE_ACCEPT || kind == RF_STORE_RECALL);
     rf_assert(rf_op_needs_majority(&slot->op) && slot->op.idem.ballot.hlc != 0);
     struct rf_row bare = slot->op.row;
-    if (kind != RF_STORE_ACCEPT || !slot->op.idem.whole) {
+    if (slot->op.idem.completes) {
+        bare = slot->joined.row; /* completions.h has made the message */
+    } else if (kind != RF_STORE_ACCEPT || !slot->op.idem.whole) {
         bare.value = rf_slice(NULL, 0);
     }
-    if (kind == RF_STORE_PREPARE && rf_op_is_conditional(&slot->op)) {
+    if (kind == RF_STORE_PREPARE && slot->as.keyed.settles) {
+        bare.version = (struct rf_version){0, 0};
+    } else if (kind == RF_STORE_PREPARE && rf_op_is_conditional(&slot->op)) {
         bare.version = (struct rf_version){slot->op.expects.hlc + 1, 0}; /* nothing may be newer */
     } else if (kind == RF_STORE_PREPARE && (slot->op.timestamp_ms != 0 || slot->as.keyed.is_above ||
                                             slot->table->performs_once)) {

@@ -13,8 +13,10 @@
  * A conditional write takes the same way. What is agreed upon is the item's next row. All conditional
  * writes of an item take part in one agreement, and rows up to the version that the client expects do not count. Records
  * contain the whole row, so that the others can complete the winner's write before they answer. Where the next write takes the
- * place of that record, the row is stored with a receipt, which says which version it has followed. */
+ * place of that record, the row is stored with a receipt, which says which version it has followed. The record also
+ * carries the outcomes of requests with idempotency keys (completions.md). */
 #include "core/shard/ask.h"
+#include "core/shard/completions.h"
 #include "core/shard/requests.h"
 
 #include "base/hash.h"
@@ -89,25 +91,43 @@ static void ask_spares(struct rf_shard *shard, struct rf_slot *slot)
     }
 }
 
-/* All conditional writes of an item take part in one agreement, but those that replace an item without a time to live have one for
- * each version: then a coordinator finds its own row also after others have replaced that. In place of a hash of the request, the
- * record names the version that the row follows. */
-static void name_condition(struct rf_slot *slot, bool first)
+/* All conditional writes of an item take part in one agreement. But in a cluster without completions, those that replace an item
+ * without a time to live have one for each version. */
+static bool has_own_agreement(const struct rf_slot *slot)
 {
-    struct rf_client_op *op = &slot->op;
-    uint8_t              facts[3 * 8 + RF_KEY_MAX];
-    struct rf_version    place = op->lasts ? op->expects : (struct rf_version){0, 0};
+    return slot->op.lasts && !slot->view->has_completions;
+}
+
+static void name_agreement(const struct rf_slot *slot, bool is_own, uint8_t ret_name[RF_IDEM_HASH])
+{
+    const struct rf_client_op *op = &slot->op;
+    uint8_t                    facts[3 * 8 + RF_KEY_MAX];
+    struct rf_version          place = is_own ? op->expects : (struct rf_version){0, 0};
     rf_assert(op->row.key.size <= RF_KEY_MAX && op->timestamp_ms == 0);
     rf_store_le(facts, slot->table->id, 8);
     rf_store_le(facts + 8, place.hlc, 8);
     rf_store_le(facts + 16, place.writer, 8);
     memcpy(facts + 24, op->row.key.data, op->row.key.size);
-    rf_hash128(rf_slice(facts, 24 + op->row.key.size), ~slot->view->ring->seed, op->idem.hash);
-    if (first) { /* later, the slot may have the row of another client */
+    rf_hash128(rf_slice(facts, 24 + op->row.key.size), ~slot->view->ring->seed, ret_name);
+}
+
+/* In place of a hash of the request, the record names the version that the row follows. */
+static void name_condition(struct rf_slot *slot, bool first)
+{
+    struct rf_client_op *op = &slot->op;
+    name_agreement(slot, has_own_agreement(slot), op->idem.hash);
+    op->idem.whole = true;
+    op->idem.completes = slot->view->has_completions;
+    if (first || op->idem.completes) { /* else the slot may have the row of another client */
         rf_store_le(op->idem.body, op->expects.hlc, 8);
         rf_store_le(op->idem.body + 8, op->expects.writer, 8);
     }
-    op->idem.whole = true;
+}
+
+/* Must the coordinator find out whether the client's row has won? */
+static bool must_know(const struct rf_slot *slot)
+{
+    return slot->as.keyed.proposed && !slot->op.is_repeatable;
 }
 
 static struct rf_version followed_by(const uint8_t body[RF_IDEM_HASH])
@@ -120,12 +140,12 @@ static void name_receipt(struct rf_slot *slot, struct rf_version followed)
 {
     struct rf_idem *idem = &slot->op.idem;
     uint8_t         facts[RF_IDEM_HASH + 2 * 8];
-    rf_assert(rf_op_is_conditional(&slot->op) && !slot->op.lasts && idem->whole);
+    rf_assert(rf_op_is_conditional(&slot->op) && !has_own_agreement(slot) && idem->whole);
     memcpy(facts, idem->hash, RF_IDEM_HASH);
     rf_store_le(facts + RF_IDEM_HASH, followed.hlc, 8);
     rf_store_le(facts + RF_IDEM_HASH + 8, followed.writer, 8);
     rf_hash128(rf_slice(facts, sizeof(facts)), ~slot->view->ring->seed, idem->hash);
-    idem->whole = false;
+    idem->whole = idem->completes = false;
 }
 
 /* Does this PREPARE only look for a receipt? */
@@ -134,7 +154,7 @@ static bool inquires(const struct rf_slot *slot)
     return rf_op_is_conditional(&slot->op) && !slot->op.idem.whole;
 }
 
-/* Until when replicas remember the agreement. Each version of a lasting item has one, with a record that contains a whole row. Only
+/* Until when replicas remember the agreement. The record of a version's own agreement contains a whole row. Only
  * requests that are under way ask for it, since all later ones expect a newer version. What is written after its end must have a
  * higher version, also when this one is ahead of the clock. A receipt is needed as briefly. */
 static uint64_t remembered_until_ms(const struct rf_shard *shard, const struct rf_slot *slot)
@@ -144,7 +164,22 @@ static uint64_t remembered_until_ms(const struct rf_shard *shard, const struct r
     uint64_t longest_ms = ballot_ms + rf_idem_window_ms(shard, slot->table);
     uint64_t over_ms = (version_ms > ballot_ms ? version_ms : ballot_ms) +
                        2 * shard->config.request_timeout_us / 1000 + shard->config.max_ahead_ms;
-    return (slot->op.lasts || inquires(slot)) && over_ms < longest_ms ? over_ms : longest_ms;
+    return (has_own_agreement(slot) || inquires(slot)) && over_ms < longest_ms ? over_ms
+                                                                               : longest_ms;
+}
+
+static void fail(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc)
+{
+    rf_slot_reply(shard, slot, rc, NULL);
+    rf_slot_release(shard, slot);
+}
+
+/* A row may have been accepted in the version's own agreement just before the cluster got completions. False: no memory. */
+static bool name_recalled(struct rf_slot *slot)
+{
+    uint8_t own[RF_IDEM_HASH];
+    name_agreement(slot, true, own);
+    return rf_completions_ask(slot, slot->op.lasts ? own : NULL);
 }
 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
@@ -160,7 +195,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     if (rf_op_is_conditional(&slot->op)) {
         name_condition(slot, first);
     }
-    if (after_try && !slot->op.lasts) {
+    if (after_try && !has_own_agreement(slot)) {
         name_receipt(slot, slot->op.expects);
     }
     if (keyed->newest_hlc < slot->op.expects.hlc) {
@@ -185,20 +220,30 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
                  : rf_op_is_conditional(&slot->op) ? slot->op.row.version
                                                    : idem->ballot,
         .proposed = keyed->proposed,
+        .settles = idem->completes && keyed->is_passed && must_know(slot),
+        .decided_hash = keyed->decided_hash,
     };
     slot->acks = (struct rf_counts){{0, 0}};
     /* By a former request with the key, perhaps. */
     slot->may_apply = !rf_op_is_conditional(&slot->op) || keyed->proposed;
-    if (!first || !ask_majority(shard, slot)) {
+    if (idem->completes && !name_recalled(slot)) {
+        fail(shard, slot, RF_NO_MEMORY);
+    } else if (!first || !ask_majority(shard, slot)) {
         ask_all(shard, slot, RF_STORE_PREPARE);
     }
 }
 
 /* ---- Ends ---------------------------------------------------------------------------------- */
 
-static void fail(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc)
+/* The client's row has won, and enough replicas have stored it at the request of others. */
+static void end_won(struct rf_shard *shard, struct rf_slot *slot)
 {
-    rf_slot_reply(shard, slot, rc, NULL);
+    rf_assert(slot->as.keyed.proposed && slot->as.keyed.first.hlc != 0);
+    rf_write_stamp(shard, slot, slot->as.keyed.first);
+    struct rf_row stamp_only = {.version = slot->op.row.version,
+                                .expiry_ms = slot->op.row.expiry_ms,
+                                .flags = slot->op.row.flags};
+    rf_slot_reply(shard, slot, RF_OK, &stamp_only);
     rf_slot_release(shard, slot);
 }
 
@@ -271,7 +316,7 @@ static void try_again(struct rf_shard *shard, struct rf_slot *slot)
         /* A conditional write that has proposed nothing can begin anew with its read. */
         enum rf_rc why = why_few(slot);
         bool       anew =
-            rf_op_is_conditional(&slot->op) && !keyed->proposed && why == RF_REPLICA_TIMEOUT;
+            rf_op_is_conditional(&slot->op) && !must_know(slot) && why == RF_REPLICA_TIMEOUT;
         fail(shard, slot, anew ? RF_PRECONDITION_FAILED : why);
         return;
     }
@@ -315,10 +360,21 @@ static void decided(struct rf_shard *shard, struct rf_slot *slot)
         rf_update_agreed(shard, slot);
         return;
     }
+    if (op->idem.completes && !rf_completions_decided(slot)) { /* there is no row to store */
+        if (slot->as.keyed.settles) {
+            fail(shard, slot,
+                 RF_PRECONDITION_FAILED); /* nobody can take the client's row up any more */
+        } else if (slot->yields) {
+            try_again(shard, slot);
+        } else {
+            end_won(shard, slot);
+        }
+        return;
+    }
     if (!rf_op_is_conditional(op)) {
         /* A majority has the record. Without it, the row costs a replica no further look-up. */
         op->idem = (struct rf_idem){0};
-    } else if (!op->lasts) {
+    } else if (!has_own_agreement(slot)) {
         name_receipt(slot, followed_by(op->idem.body));
         op->idem.until_ms = remembered_until_ms(shard, slot);
     }
@@ -351,7 +407,10 @@ static bool take_row(struct rf_slot *slot)
     const struct rf_keyed *keyed = &slot->as.keyed;
     struct rf_row          row = {0};
     rf_assert(rf_op_is_conditional(op) && !slot->storing);
-    if (!rf_idem_record_row(&slot->joined.row, &row) || (row.flags & ~RF_ROW_TOMBSTONE) != 0) {
+    if (rf_ballot_compare(keyed->seen.version, op->row.version) == 0) {
+        return true;
+    }
+    if (!rf_idem_record_row(&slot->joined.row, &row)) {
         return false;
     }
     struct rf_blob *blob = rf_blob_new(op->row.key.size + row.value.size);
@@ -372,18 +431,6 @@ static bool take_row(struct rf_slot *slot)
     return true;
 }
 
-/* The client's row has won, and enough replicas have stored it at the request of others. */
-static void end_won(struct rf_shard *shard, struct rf_slot *slot)
-{
-    rf_assert(slot->as.keyed.proposed && slot->as.keyed.first.hlc != 0);
-    rf_write_stamp(shard, slot, slot->as.keyed.first);
-    struct rf_row stamp_only = {.version = slot->op.row.version,
-                                .expiry_ms = slot->op.row.expiry_ms,
-                                .flags = slot->op.row.flags};
-    rf_slot_reply(shard, slot, RF_OK, &stamp_only);
-    rf_slot_release(shard, slot);
-}
-
 /* A conditional write finds a row above the version that it expects. Mostly it is another client's, whose write has come first.
  * It may be decided, so this coordinator completes it. When the client's row has been proposed, and that one follows a newer row,
  * the client's may have won before: its receipt will tell. */
@@ -396,18 +443,68 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
     rf_assert(keyed->seen.version.hlc > slot->op.expects.hlc);
     if (other && keyed->proposed && rf_ballot_compare(before, keyed->first) == 0) {
         end_won(shard, slot);
-    } else if (other && keyed->proposed && before.hlc >= keyed->first.hlc) {
+    } else if (other && must_know(slot) && before.hlc >= keyed->first.hlc) {
         try_again(shard, slot);
-    } else if (!keyed->proposed && before.hlc > slot->op.expects.hlc) {
+    } else if (!must_know(slot) && before.hlc > slot->op.expects.hlc) {
         fail(shard, slot, RF_PRECONDITION_FAILED); /* a read has shown a newer row already */
     } else if (rf_shard_is_too_old(shard, slot->table, keyed->seen.version.hlc)) {
         /* Rivals have renewed its record during a long outage. Only this node's store would take the row now, and repair would not spread it. */
         fail(shard, slot, RF_REPLICA_TIMEOUT);
-    } else if (rf_ballot_compare(keyed->seen.version, slot->op.row.version) != 0 &&
-               !take_row(slot)) {
+    } else if (slot->op.idem.completes ? !rf_completions_adopt(slot) : !take_row(slot)) {
         fail(shard, slot, keyed->proposed ? RF_REPLICA_TIMEOUT : RF_PRECONDITION_FAILED);
     } else {
         accept_version(shard, slot);
+    }
+}
+
+/* Has the record a row that may be decided, and that the client has not read? Not if a volatile table has lost the item since: a
+ * plain delete may have followed that row. */
+static bool has_unread_row(const struct rf_shard *shard, const struct rf_slot *slot)
+{
+    const struct rf_idem_record *seen = &slot->as.keyed.seen;
+    uint64_t over_ms = rf_hlc_ms(seen->ballot.hlc) + 2 * shard->config.request_timeout_us / 1000 +
+                       shard->config.max_ahead_ms;
+    bool is_lost = slot->table->is_volatile && slot->op.expects.hlc == 0 &&
+                   followed_by(seen->body).hlc != 0 && over_ms < shard->now.wall_ms;
+    return seen->version.hlc > slot->op.expects.hlc && seen->version.hlc != RF_NO_ROW.hlc &&
+           !is_lost;
+}
+
+/* Some requests of the write are completed. Unless this write has done that, it can never be decided. */
+static void end_completed(struct rf_shard *shard, struct rf_slot *slot, const struct rf_row *found)
+{
+    struct rf_slice       list = found->value;
+    struct rf_row         record;
+    struct rf_idem_record first;
+    if (slot->as.keyed.proposed && rf_completions_next(&list, &record) &&
+        rf_ok(rf_idem_record_open(&record, &first)) &&
+        rf_ballot_compare(first.version, slot->as.keyed.first) == 0) {
+        end_won(shard, slot);
+        return;
+    }
+    shard->stats.idempotency_replays++;
+    rf_slot_reply(shard, slot, RF_PRECONDITION_FAILED, found);
+    rf_slot_release(shard, slot);
+}
+
+/* As `choose`, in a cluster with completions. */
+static void choose_proposal(struct rf_shard *shard, struct rf_slot *slot)
+{
+    const struct rf_keyed *keyed = &slot->as.keyed;
+    struct rf_row          found = {0};
+    bool                   has_memory = rf_completions_gather(slot, &found);
+    if (found.blob != NULL) {
+        end_completed(shard, slot, &found);
+        rf_blob_drop(found.blob);
+    } else if (has_unread_row(shard, slot)) {
+        yield(shard, slot);
+    } else if (keyed->settles && keyed->seen.version.hlc == RF_NO_ROW.hlc) {
+        try_again(shard, slot); /* it may have followed the client's row, whose receipt will tell */
+    } else if (has_memory &&
+               rf_completions_propose(slot, !keyed->settles && !rf_completions_must_decide(slot))) {
+        accept_version(shard, slot);
+    } else {
+        fail(shard, slot, RF_NO_MEMORY);
     }
 }
 
@@ -490,11 +587,12 @@ static void advance_inquiry(struct rf_shard *shard, struct rf_slot *slot)
             rf_count(&receipts, replica);
         }
     }
-    if ((followed && !won) || (keyed->is_passed && !keyed->proposed)) {
+    if ((followed && !won) || (keyed->is_passed && !must_know(slot))) {
         fail(shard, slot, RF_PRECONDITION_FAILED);
     } else if (won && rf_reach(receipts, slot->needed)) {
         end_won(shard, slot);
-    } else if ((rf_reach(rf_sum(keyed->promises, keyed->refusals), majority(slot)) ||
+    } else if (((rf_reach(rf_sum(keyed->promises, keyed->refusals), majority(slot)) &&
+                 !rf_reach(receipts, majority(slot))) ||
                 !rf_slot_has(slot, RF_REPLICA_ASKED)) &&
                !rf_slot_start_again(shard, slot)) {
         next_try(shard, slot);
@@ -518,8 +616,8 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
     if (keyed->round == RF_ROUND_PREPARING) {
         struct rf_counts answers = rf_sum(keyed->promises, keyed->refusals);
         if (rf_reach(keyed->promises, quorum)) {
-            choose(shard, slot);
-        } else if (keyed->is_passed && !keyed->proposed && rf_reach(answers, quorum)) {
+            (slot->op.idem.completes ? choose_proposal : choose)(shard, slot);
+        } else if (keyed->is_passed && !must_know(slot) && rf_reach(answers, quorum)) {
             fail(shard, slot, RF_PRECONDITION_FAILED);
         } else if (refused && rf_reach(answers, quorum)) {
             try_again(shard, slot); /* above what they know, a majority will promise */
@@ -547,6 +645,29 @@ static void keep_record(struct rf_slot *slot, const struct rf_row *row)
     rf_blob_take(row->blob);
     rf_blob_drop(slot->joined.row.blob);
     slot->joined.row = *row;
+}
+
+/* With completions, a promise brings a list of records. Keeps the list, and returns the newest record of an agreement in it. */
+static struct rf_row keep_recalled(const struct rf_slot *slot, struct rf_replica *replica,
+                                   const struct rf_row *answer)
+{
+    struct rf_slice list = answer->value;
+    struct rf_row   newest = {0};
+    uint8_t         own[RF_IDEM_HASH];
+    name_agreement(slot, true, own);
+    rf_blob_take(answer->blob);
+    rf_blob_drop(replica->row.blob);
+    replica->row = *answer;
+    replica->distrusted = replica->distrusted || !rf_completions_check(list);
+    for (struct rf_row record; rf_completions_next(&list, &record);) {
+        bool is_agreement = memcmp(record.key.data, slot->op.idem.hash, RF_IDEM_HASH) == 0 ||
+                            memcmp(record.key.data, own, RF_IDEM_HASH) == 0;
+        if (is_agreement && rf_ballot_compare(record.version, newest.version) > 0) {
+            newest = record;
+            newest.blob = answer->blob;
+        }
+    }
+    return newest;
 }
 
 static void note_promise(struct rf_slot *slot, struct rf_replica *replica, const struct rf_row *row)
@@ -580,7 +701,9 @@ static void note_prepared(struct rf_slot *slot, struct rf_replica *replica,
     if (answer->status == RF_STORE_PROMISED || answer->status == RF_STORE_SEEN) {
         replica->state = RF_REPLICA_OK;
         replica->status = (uint8_t)answer->status;
-        note_promise(slot, replica, &answer->row);
+        struct rf_row record =
+            slot->op.idem.completes ? keep_recalled(slot, replica, &answer->row) : answer->row;
+        note_promise(slot, replica, &record);
         return;
     }
     replica->state = newer ? RF_REPLICA_NEWER : RF_REPLICA_FAILED;

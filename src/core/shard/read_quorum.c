@@ -200,7 +200,8 @@ static bool has_decided(const struct rf_slot *slot, const struct tally *tally, u
     const struct rf_table *table = slot->table;
     uint32_t               n = slot->size.in[group];
     uint32_t               needed = slot->needed.in[group];
-    if (tally->answers.in[group] < needed) {
+    if (tally->answers.in[group] < needed ||
+        (rf_op_is_conditional(&slot->op) && tally->holders.in[group] <= n / 2)) {
         return false;
     }
     bool agree = tally->holders.in[group] == tally->answers.in[group];

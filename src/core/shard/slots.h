@@ -163,6 +163,9 @@ struct rf_keyed {
     struct rf_idem_record seen; /* the record with the highest ballot; hlc 0: none */
     bool is_passed;             /* conditional: a replica has a newer row than the expected one */
     bool proposed;              /* replicas were asked to accept the client's row */
+    bool
+        settles; /* the item has gone on, and this try only finds out whether the client's row has won */
+    uint64_t decided_hash; /* of completions that a majority has accepted from us; 0: none */
 };
 
 /* One coordinated request. */

@@ -27,6 +27,8 @@ static const uint8_t update_errors[] = {OF_ITEMS,
                                         RF_ITEM_NOT_FOUND,
                                         RF_PRECONDITION_FAILED,
                                         RF_UPDATE_REFUSED,
+                                        RF_IDEMPOTENCY_CONFLICT,
+                                        RF_ANSWER_FORGOTTEN,
                                         RF_QUORUM_IS_LOCAL,
                                         RF_VALUE_REFUSED,
                                         RF_UNSUPPORTED_MEDIA,
@@ -164,8 +166,9 @@ static const struct rf_route list[] = {
          "The body is a JSON Patch (RFC 6902), which may also have `incr`, `init` and `absent`; or what the `update` of the table's "
          "own plugin takes. Without a body, only the expiry changes. The answer has the bytes of the new value, and no version. "
          "It is 204 when there is no value to return.",
-     .query = "key! key_b64 table ttl:update new_ttl return", .headers = "If-Match If-None-Match",
-     .body = JSON_PATCH, .example = SALE, .answer = "{\"stock\":9}", .errors = update_errors},
+     .query = "key! key_b64 table ttl:update new_ttl return",
+     .headers = "If-Match If-None-Match Idempotency-Key", .body = JSON_PATCH, .example = SALE,
+     .answer = "{\"stock\":9}", .errors = update_errors},
     {RF_HTTP_GET, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, RAW, rf_api_raw_get, .id = "getRawItem",
      .summary = "Read the bytes of an item",
      .text =
@@ -184,8 +187,8 @@ static const struct rf_route list[] = {
      .errors = write_errors},
     {RF_HTTP_PATCH, RAW_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_raw_put,
      .id = "patchRawItem", .summary = "Update an item atomically, as with `PATCH /api/v1/item`",
-     .query = "ttl:update new_ttl return", .headers = "If-Match If-None-Match", .body = JSON_PATCH,
-     .example = SALE, .answer = "{\"stock\":9}", .errors = update_errors},
+     .query = "ttl:update new_ttl return", .headers = "If-Match If-None-Match Idempotency-Key",
+     .body = JSON_PATCH, .example = SALE, .answer = "{\"stock\":9}", .errors = update_errors},
     {RF_HTTP_GET, "/api/v1/tables/{table}/items", RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_list,
      .id = "listItems", .shape = "ItemPage", .summary = "List the items of a table",
      .text =

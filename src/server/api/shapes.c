@@ -56,7 +56,7 @@ static const struct shape {
         {"Problem",
          "type title! status!:int code! request_id! retryable!:bool " OF_PROBLEM
          "version explain:object",
-         "An error (RFC 9457). `write_outcome` is `not_applied` or `unknown`."},
+         "An error (RFC 9457). `write_outcome` is `not_applied` or `unknown`, and `applied` for `RF-ANSWER-FORGOTTEN`."},
         {"FieldError", "pointer! detail!", "Why one member or parameter is not valid."},
         {"Ring",
          "digest! hash_seed! hash! region nodes!:[Node] tokens!:[[text|int]] conflict_plugin table n:int write_quorum:int local_to replicas:[[int]] key_groups:KeyGroups",
@@ -192,7 +192,8 @@ static const struct shape {
          "A key group and its estimated size. Only a role that may read it gets its name; with `cut`, that is only the beginning."},
         {"HotKey", "token! " KEY "cut:bool requests!:int",
          "A key or key group, named as a LargeGroup is, and its estimated requests in the last minute."},
-        {"Changed", "name id state! notice definition", "A change of a table, role or token: `done`, `spreading` while some members lack it, or `moving` while items are copied. A table with too few nodes for its replicas, or that some members cannot serve, gets a `notice`, and `definition` if that is not the one that was sent."},
+        {"Changed",
+         "name id state! notice definition", "A change of a table, role or token: `done`, `spreading` while some members lack it, or `moving` while items are copied. A table with too few nodes for its replicas, or that some members cannot serve, gets a `notice`, and `definition` if that is not the one that was sent."},
         {"Role", "name! " RIGHTS "source state", "A role. `source` is `cluster` or `file`."},
         {"RoleList", "roles!:[Role]", "All roles but the built-in ones."},
         {"Token", "id! role! expires source!", "A token, without its text."},

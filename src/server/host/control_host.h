@@ -41,9 +41,9 @@ struct rf_control_host {
     struct rf_buf         addresses;    /* char * each: those that links were dialed to, and keep */
     uint64_t              release_news; /* host/releases.c: what the shards have got */
     uint64_t              forgotten_logged; /* rows_forgotten in the last log line about them */
+    bool                  is_split;         /* the log has said so */
+    uint64_t              damages_logged;   /* hints_damaged in the last log line about them */
     /* Counters for metrics; read by any thread. */
-    bool             is_split;       /* the log has said so */
-    uint64_t         damages_logged; /* hints_damaged in the last log line about them */
     _Atomic uint64_t hints_replayed, hints_expired, hints_failed, hints_damaged;
 };
 

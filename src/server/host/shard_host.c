@@ -466,7 +466,9 @@ static bool run_event(struct rf_task *task, struct rf_thread *thread)
         const struct rf_table *table = &event->as.view->tables[t];
         rf_store_set_layout(host->store, table->id, table->layout, table->side[1].serving != NULL);
     }
-    if (event->kind == RF_EV_ALIVE && event->as.peer.up) {
+    if (event->kind == RF_EV_VIEW) {
+        rf_store_set_completions(host->store, event->as.view->has_completions);
+    } else if (event->kind == RF_EV_ALIVE && event->as.peer.up) {
         rf_link_seen(host, event->as.peer.node);
     } else if (event->kind == RF_EV_LINK) {
         rf_link_follow_main(host, event->as.peer.node, event->as.peer.up);

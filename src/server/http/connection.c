@@ -18,6 +18,8 @@
 #include "server/http/patch_queue.h"
 #include "server/http/watch.h"
 
+#define STALL_MIN_US 5000000u  /* a busy machine causes shorter stalls */
+#define STALL_MAX_US 60000000u /* no client waits so long for a node that stands still */
 #define SWEEP_MAX_MS 1000u
 #define TRIM_US 2000000u         /* idle for so long: 34 KiB of TLS buffers go back */
 #define LINGER_US 2000000u       /* after the last answer, for the client to close */
@@ -83,10 +85,28 @@ static void on_ready(struct rf_conn *conn)
     }
 }
 
+/* A request may have lain in the socket while this node was suspended, and its client has long since sent it to another node. Once
+ * the idempotency key is forgotten, it would take effect a second time. Returns whether the connection is closed for that reason. */
+static bool abort_after_stall(struct rf_http_conn *http)
+{
+    struct rf_shard_host *host = http->host;
+    uint64_t half_us = (uint64_t)host->base.server->config.limits.idempotency_window_ms * 500;
+    uint64_t limit_us = half_us < STALL_MIN_US   ? STALL_MIN_US
+                        : half_us < STALL_MAX_US ? half_us
+                                                 : STALL_MAX_US;
+    uint64_t due_us = host->clients->sweep_due_us;
+    bool     has_stalled =
+        due_us != 0 && http->ready && rf_loop_now(&host->base.loop).mono_us > due_us + limit_us;
+    if (has_stalled) {
+        rf_conn_abort(http->conn, "the node has stood still for too long");
+    }
+    return has_stalled;
+}
+
 static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
 {
     struct rf_http_conn *http = rf_conn_user(conn);
-    return http->protocol->receive(http, bytes);
+    return abort_after_stall(http) ? bytes.size : http->protocol->receive(http, bytes);
 }
 
 static void on_sent(struct rf_conn *conn)
@@ -419,8 +439,10 @@ static void on_sweep(uv_timer_t *timer)
     rf_relay_sweep(host);
     for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;
-        excuse_delay(http, now_us);
-        sweep_one(http, now_us);
+        if (!abort_after_stall(http)) {
+            excuse_delay(http, now_us);
+            sweep_one(http, now_us);
+        }
     }
     uint64_t every_ms = (uint64_t)host->live.header_timeout_ms / 4;
     every_ms = every_ms < SWEEP_MAX_MS ? every_ms : SWEEP_MAX_MS;

@@ -151,16 +151,6 @@ void rf_exchange_run(struct rf_exchange *exchange);
 void rf_exchange_run_more(struct rf_exchange *exchange);
 /* Frees the operations: none is under way. */
 void rf_exchange_drop_ops(struct rf_exchange *exchange);
-/* The `quorum` of an operation that must not miss an acknowledged conditional write: a majority, if the table's is less.
- * @param table may be NULL */
-static inline uint8_t rf_majority_for(const struct rf_table *table, bool reads)
-{
-    uint8_t majority = table == NULL ? 0 : (uint8_t)(table->side[0].copies / 2 + 1);
-    return table != NULL &&
-                   (reads ? table->side[0].read_quorum : table->side[0].write_quorum) < majority
-               ? majority
-               : 0;
-}
 /* The operation becomes another one on the same item. Takes its own reference to the blob. */
 void rf_exchange_replace(struct rf_item_op *op, const struct rf_client_op *client);
 /* In its on_reply, in place of an answer: hands the operation to the machine again. */

@@ -1,5 +1,6 @@
 #include "server/http/precondition.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "config/spelling.h"
 
@@ -144,6 +145,18 @@ struct rf_result rf_precondition_parse(const struct rf_http_request *request,
     precondition->n = parser.n;
     *ret_precondition = precondition;
     return rf_result(RF_OK);
+}
+
+uint64_t rf_precondition_hash(const struct rf_precondition *precondition)
+{
+    uint64_t hash = 0;
+    for (uint32_t h = 0; precondition != NULL && h < N_HEADERS; h++) {
+        hash = 3 * hash + precondition->lists[h].present + (precondition->lists[h].n_stars != 0);
+    }
+    for (uint32_t i = 0; precondition != NULL && i < precondition->n; i++) {
+        hash += rf_hash64(rf_slice_str(precondition->tags[i].text), precondition->tags[i].header);
+    }
+    return hash;
 }
 
 static bool matches(const struct rf_precondition *precondition, enum header header, bool exists,

@@ -25,4 +25,7 @@ RF_CHECKED struct rf_result rf_precondition_parse(const struct rf_http_request *
 enum rf_precondition_result rf_precondition_evaluate(const struct rf_precondition *precondition,
                                                      bool exists, struct rf_slice tag);
 
+/* Equal for equal conditions, in whatever order their headers came. @param precondition may be NULL */
+uint64_t rf_precondition_hash(const struct rf_precondition *precondition);
+
 #endif

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "format/completion.h"
 #include "format/set.h"
 #include "store_api/table_traits.h"
 #include "plugins/call/conflict.h"
@@ -153,6 +154,11 @@ void rf_model_set_layout(struct rf_model_store *store, uint64_t layout, bool mov
     }
     store->layout = layout;
     store->moves = moves;
+}
+
+void rf_model_set_completions(struct rf_model_store *store, bool has_completions)
+{
+    store->has_completions = has_completions;
 }
 
 void rf_model_set_full(struct rf_model_store *store, bool full)
@@ -387,6 +393,33 @@ static struct rf_promises *promises_of(struct rf_model_store *store)
     return store->promises;
 }
 
+/* The answer to a PREPARE with completions. @param seen the record of the agreement, if there is one */
+static struct rf_row recall_all(struct rf_model_store *store, const struct rf_store_op *op,
+                                const struct rf_row *seen)
+{
+    struct rf_slice names = op->as.paxos.row.value;
+    struct rf_buf   list = {0};
+    struct rf_row   answer = {0};
+    for (size_t i = 0; i < 2 * names.size / RF_IDEM_HASH; i++) {
+        uint8_t name[RF_IDEM_HASH];
+        memcpy(name, names.data + i / 2 * RF_IDEM_HASH, RF_IDEM_HASH);
+        if (i % 2 != 0) {
+            rf_completion_name_value(name);
+        }
+        const struct rf_model_row *found =
+            map_find(&store->live, RF_TABLE_IDEMPOTENCY, op->token, rf_slice(name, RF_IDEM_HASH));
+        if (found != NULL && is_known(op, &found->row)) {
+            rf_row_encode(&list, &found->row);
+        }
+    }
+    if (rf_row_exists(seen)) {
+        rf_row_encode(&list, seen);
+    }
+    rf_assert(list.size == 0 || rf_ok(rf_completions_wrap(&list, &op->as.paxos.idem, &answer)));
+    rf_buf_fini(&list);
+    return answer;
+}
+
 /* As in the real store (D17): SEEN for a known key; NEWER for a higher ballot or a newer row; else PROMISED. */
 static struct rf_result prepare(struct rf_model_store *store, const struct rf_store_op *op,
                                 struct rf_store_done *done)
@@ -412,19 +445,24 @@ static struct rf_result prepare(struct rf_model_store *store, const struct rf_st
     if (newer && rf_ballot_compare(row->row.version, higher) > 0) {
         done->as.prepare.newer = row->row.version;
     }
-    if (rf_ballot_compare(higher, op->as.paxos.idem.ballot) > 0 || (newer && (!known || past))) {
+    if (rf_ballot_compare(higher, op->as.paxos.idem.ballot) > 0 ||
+        (newer && (!known || past || op->as.paxos.idem.completes))) {
         return rf_result(RF_OK);
     }
     rf_promise_give(promises_of(store), &op->as.paxos.idem);
     if (rf_ballot_compare(op->as.paxos.idem.ballot, store->promised) > 0) {
         store->promised = op->as.paxos.idem.ballot;
     }
-    done->status = known ? RF_STORE_SEEN : RF_STORE_PROMISED;
-    if (!known) {
+    if (op->as.paxos.idem.completes) {
+        seen = recall_all(store, op, &seen);
+    } else {
+        rf_blob_take(seen.blob);
+    }
+    done->status = rf_row_exists(&seen) ? RF_STORE_SEEN : RF_STORE_PROMISED;
+    if (!rf_row_exists(&seen)) {
         return rf_result(RF_OK);
     }
     done->as.prepare.record = seen;
-    rf_blob_take(seen.blob);
     return rf_model_answer_after(store, record_seq(store, op), done);
 }
 
@@ -448,6 +486,13 @@ static struct rf_result accept_version(struct rf_model_store *store, const struc
         return rf_result(RF_OK);
     }
     done->status = RF_STORE_STORED;
+    struct rf_row_proposal proposal = {0};
+    rf_assert(!op->as.paxos.idem.completes ||
+              rf_row_proposal_decode(op->as.paxos.row.value, &proposal));
+    for (struct rf_row record; rf_completions_next(&proposal.decided, &record);) {
+        store->seq++;
+        rf_model_change(store, RF_TABLE_IDEMPOTENCY, op->token, &record);
+    }
     store_changes(store, op, &op->as.paxos.row, &op->as.paxos.idem, NULL, false);
     return rf_model_answer_after(store, store->seq, done);
 }
@@ -584,7 +629,9 @@ static struct rf_result submit(void *argument, struct rf_store_op *op,
     rf_assert(store->magic == MODEL_MAGIC);
     struct rf_store_done done = {.kind = op->kind, .tag = op->tag, .status = RF_STORE_FAILED};
     struct rf_result     result = rf_result(RF_OK);
-    if (op->layout != 0 && op->layout != store->layout) {
+    bool                 is_paxos = op->kind == RF_STORE_PREPARE || op->kind == RF_STORE_ACCEPT;
+    if ((op->layout != 0 && op->layout != store->layout) ||
+        (is_paxos && rf_paxos_differs(&op->as.paxos, store->has_completions))) {
         done.status = RF_STORE_DIFFERS;
     } else {
         result = dispatch(store, op, &done);

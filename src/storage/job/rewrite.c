@@ -26,17 +26,6 @@ static struct rf_log_point first_unflushed(const struct rf_jobs *jobs, const str
                                  first < next ? first : next};
 }
 
-/* The record of an idempotency key has the token of its item, so those of a busy group fill many blocks. */
-static bool has_records_of_groups(const struct rf_tables *tables, const struct rf_part *part)
-{
-    for (uint32_t i = 0; part->table->id == RF_TABLE_IDEMPOTENCY && i < tables->n; i++) {
-        if (rf_has_groups(&tables->list[i]->policy.groups)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
                               struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs)
 {
@@ -49,7 +38,8 @@ struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops
     self->flushed = first_unflushed(jobs, part, n_inputs != 0);
     self->n_inputs = n_inputs;
     self->max_outputs = max_outputs;
-    self->separates = has_records_of_groups(jobs->tables, part);
+    /* The record of an idempotency key has the token of its item, so those of a busy item or group fill many blocks. */
+    self->separates = part->table->id == RF_TABLE_IDEMPOTENCY;
     self->inputs = RF_NEW_ARRAY(struct rf_data_file *, n_inputs + 1);
     self->outputs = RF_NEW_ARRAY(struct rf_data_file *, max_outputs);
     if (self->inputs == NULL || self->outputs == NULL ||

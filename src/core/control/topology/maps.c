@@ -111,6 +111,9 @@ struct rf_result rf_control_view(const struct rf_control *control, uint64_t seed
         ring->first_region = rf_map_first_region(&control->maps.map);
         result = rf_view_build(ring, control->maps.map.layout, tables, n_tables, before, ret_view);
     }
+    if (rf_ok(result)) {
+        (*ret_view)->has_completions = (control->maps.map.features & RF_FEATURE_COMPLETIONS) != 0;
+    }
     rf_ring_drop(ring);
     rf_mem_free(members);
     return result;

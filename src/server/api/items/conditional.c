@@ -1,4 +1,4 @@
-/* Conditional writes: If-Match and If-None-Match on a PUT, POST or DELETE.
+/* Conditional writes: If-Match and If-None-Match on a PUT, POST or DELETE. Those with an idempotency key are in patch.c.
  *
  * A strong read finds the present version. When the condition holds, the write is given to the machine as the one that follows
  * this version. If another client's write has come first, the machine stores nothing, and all begins anew. */
@@ -40,15 +40,7 @@ static void read_present(struct rf_item_op *op)
 {
     const struct rf_client_op *write = op->then;
     rf_assert(write != NULL && rf_op_is_conditional(write) && write->kind != RF_CLIENT_GET);
-    const struct rf_table *table =
-        rf_view_table_by_id(rf_shard_view(op->exchange->host->shard), write->table);
-    struct rf_client_op read = {
-        .kind = RF_CLIENT_GET,
-        .strong = true,
-        .quorum = rf_majority_for(table, true),
-        .table = write->table,
-        .row = {.key = write->row.key, .blob = write->row.blob},
-    };
+    struct rf_client_op read = rf_op_read_for(write);
     rf_exchange_replace(op, &read);
     op->on_reply = on_present;
 }

@@ -126,6 +126,13 @@ void rf_idem_fill(struct rf_client_op *op, struct rf_slice principal, struct rf_
     rf_hash128(rf_slice(facts, sizeof(facts)), seed, op->idem.body);
 }
 
+void rf_idem_complete(struct rf_client_op *op, uint64_t options)
+{
+    const struct rf_idem plain = op->idem;
+    rf_hash128(rf_slice(plain.hash, RF_IDEM_HASH), 0, op->idem.hash);
+    rf_hash128(rf_slice(plain.body, RF_IDEM_HASH), options, op->idem.body);
+}
+
 void rf_idem_stamp(struct rf_client_op *op, uint64_t stamp_us)
 {
     rf_assert(op->versioning == RF_BY_KEY && stamp_us != 0);

@@ -28,4 +28,8 @@ void rf_idem_stamp(struct rf_client_op *op, uint64_t stamp_us);
 void rf_idem_fill(struct rf_client_op *op, struct rf_slice principal, struct rf_slice key,
                   uint64_t seed);
 
+/* After rf_idem_fill, for an update or a conditional write. Its record is a completion, so it gets another name than that of a plain
+ * write. @param options a hash of what else decides about its outcome */
+void rf_idem_complete(struct rf_client_op *op, uint64_t options);
+
 #endif

@@ -312,8 +312,8 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
     if (extras->retry.key.data != NULL) {
         add_key(exchange, &op->client, extras);
     }
-    if (item->update) {
-        return rf_api_make_update(op, item);
+    if (item->update || (exchange->precondition != NULL && op->client.versioning == RF_BY_KEY)) {
+        return rf_api_make_patch(op, item);
     }
     return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
            (item->wait_ms == 0 || rf_api_make_watch(op, item));
@@ -362,6 +362,22 @@ static bool check_stamp(const struct rf_exchange *exchange, struct rf_item_reque
     return item->rc == RF_OK;
 }
 
+/* Clients know these refusals by the words Idempotency-Key, as they know those of release 0.3, and send the request without a key. */
+static bool check_key(const struct rf_exchange *exchange, struct rf_item_request *item)
+{
+    const char *why =
+        !item->update && exchange->precondition == NULL ? NULL
+        : item->explain ? "a write with a condition and explain=true takes no Idempotency-Key"
+        : !rf_shard_view(exchange->host->shard)->has_completions
+            ? "updates and writes with a condition take an Idempotency-Key once all members run release 0.4.0 or later"
+            : NULL;
+    if (why != NULL) {
+        item->rc = RF_BAD_REQUEST;
+        snprintf(item->detail, sizeof(item->detail), "%s", why);
+    }
+    return why == NULL;
+}
+
 /* Makes the operation of a request that has been taken apart. False: it is refused, and has its answer. */
 static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
                     struct rf_item_request *item, struct extras *extras)
@@ -371,7 +387,8 @@ static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
     op->exchange = exchange;
     if (!check_item(exchange, item, &table) ||
         (extras->retry.stamp_us != 0 && !check_stamp(exchange, item)) ||
-        !check_condition(table, item, exchange->precondition) || !make_row(item, &row) ||
+        !check_condition(table, item, exchange->precondition) ||
+        (extras->retry.key.data != NULL && !check_key(exchange, item)) || !make_row(item, &row) ||
         (item->context.size != 0 && !add_context(item, &row, &extras->context))) {
         refuse_item(op, item);
         return false;
@@ -426,13 +443,8 @@ static enum rf_rc take_headers(const struct rf_exchange *exchange, struct rf_ite
     if (write && rf_api_take_retry(exchange, &extras->retry, ret_why) != RF_OK) {
         return RF_BAD_REQUEST;
     }
-    if (item->update && extras->retry.key.data != NULL) {
-        *ret_why =
-            "PATCH takes no Idempotency-Key; to repeat one safely, let it mark the item with `absent` and `add`";
-        return RF_BAD_REQUEST;
-    }
-    if (write && extras->retry.key.data != NULL && exchange->precondition != NULL) {
-        *ret_why = "a write has an Idempotency-Key or a condition, not both";
+    if (extras->retry.stamp_us != 0 && (item->update || exchange->precondition != NULL)) {
+        *ret_why = "an update or a write with a condition cannot have a Ringfort-Stamp";
         return RF_BAD_REQUEST;
     }
     if (has_body && !extras->raw && !item->update &&

@@ -64,10 +64,10 @@ bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item
 bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms);
 /* conditional.c: the operation, a write, is performed when the exchange's precondition holds. False: no memory. */
 bool rf_api_make_conditional(struct rf_item_op *op);
-/* update.c: may the client update this table in this way? False: `item` has the problem. */
+/* patch.c: may the client update this table in this way? False: `item` has the problem. */
 bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_table *table,
                          struct rf_item_request *item);
-/* The operation, a PUT, becomes an update whose value is the patch. False: no memory. */
-bool rf_api_make_update(struct rf_item_op *op, const struct rf_item_request *item);
+/* The operation goes through its item's queue: an update, or a write with a condition and a key. False: no memory. */
+bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item);
 
 #endif

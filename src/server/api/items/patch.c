@@ -1,60 +1,90 @@
 /* PATCH: changes an item by the `update` of its table's plugin, or without a body only its expiry. The request's operation is a
- * task for the item's queue (server/http/patch_queue.h), and its answer is made when that comes back. */
+ * task for the item's queue (server/http/patch_queue.h), and its answer is made when that comes back. A write with a condition and an
+ * idempotency key takes the same way: even its refusal needs an agreement, which the waiting requests of an item share. */
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/mem.h"
+#include "format/codec.h"
 #include "plugins/call/conflict.h"
+#include "server/api/items/idempotency.h"
 #include "server/api/items/items.h"
 #include "server/http/access.h"
 #include "server/http/patch_queue.h"
 
+#define REASON_MAX 255u /* bytes */
+
 struct call {
-    struct rf_patch update;
-    /* The request. */
+    struct rf_patch_task    queued;
     struct rf_item_op      *op; /* for its own thread only */
+    struct rf_plugin_use   *conflict;
     struct rf_precondition *precondition;
     uint64_t                ttl_s, new_ttl_s, max_value_bytes;
     enum rf_item_return     returns;
     bool                    may_remove;
-    /* What `apply` has found last. */
-    bool            has_value;
-    struct rf_slice value; /* lies in `blob` */
-    struct rf_blob *blob;
-    uint64_t        expiry_ms;
-    char            detail[256];
-    char tag[RF_TAG_SIZE]; /* of an item whose condition does not hold; "": it has none */
 };
 
 /* ---- On the item's thread ---- */
 
-/* Returns that the item has not changed. */
-static bool refuse(struct call *call, enum rf_rc rc, const char *detail)
+/* Returns that the item has not changed. @param reason NULL: none. For an unmet condition it is the tag of the item, if there is one */
+static bool refuse(struct call *call, enum rf_rc rc, const char *reason)
 {
-    call->update.outcome.rc = rc;
-    snprintf(call->detail, sizeof(call->detail), "%s", detail);
+    struct rf_blob      *blob = reason == NULL ? NULL : rf_blob_copy(rf_slice_str(reason));
+    struct rf_completion refusal = {.rc = rc, .has_value = blob != NULL};
+    if (blob != NULL) {
+        refusal.value = rf_slice(blob->data, blob->size);
+    }
+    rf_patch_answer(&call->queued.patch, refusal, blob);
+    rf_blob_drop(blob);
     return false;
 }
 
-static void keep_value(struct call *call, const struct rf_folded *item)
+static void keep_value(struct rf_patch *patch, const struct rf_folded *item)
 {
-    rf_blob_drop(call->blob);
-    call->has_value = item->exists;
-    call->value = item->value;
-    call->blob = rf_blob_take(item->blob);
+    rf_patch_answer(
+        patch, (struct rf_completion){.rc = RF_OK, .has_value = item->exists, .value = item->value},
+        item->blob);
 }
 
-/* What an earlier update of the fold has made has no version yet, so no tag matches it. */
-static bool meets_condition(struct call *call, const struct rf_folded *item)
+/* What an earlier update of the fold has made has no version yet, so no tag matches it. False: the call is refused. */
+static bool meets_condition(struct rf_patch *patch, struct rf_folded *item)
 {
-    call->tag[0] = 0;
-    if (item->exists && !item->has_changed) {
-        rf_api_tag(item->read, call->tag);
+    struct call *call = (struct call *)rf_patch_task_of(patch);
+    char         tag[RF_TAG_SIZE] = "";
+    if (call->precondition != NULL && item->exists && !item->has_changed) {
+        rf_api_tag(item->read, tag);
     }
-    const char *tag =
-        call->tag[0] != 0 ? call->tag : "\""; /* a client's tag may be empty, but has no quote */
-    return rf_precondition_evaluate(call->precondition, item->exists, rf_slice_str(tag)) ==
-           RF_PRECONDITION_HOLDS;
+    /* A client's tag may be empty, but has no quote. */
+    struct rf_slice present = rf_slice_str(tag[0] != 0 ? tag : "\"");
+    rf_patch_answer(patch, (struct rf_completion){.rc = RF_OK}, NULL);
+    return rf_precondition_evaluate(call->precondition, item->exists, present) ==
+               RF_PRECONDITION_HOLDS ||
+           refuse(call, RF_PRECONDITION_FAILED, item->exists ? tag : NULL);
+}
+
+/* A table in which the latest write wins may have siblings of an earlier time. False: the call is refused. */
+static bool take_sibling(struct call *call, struct rf_folded *item)
+{
+    struct rf_shown_values shown = {0};
+    enum rf_store_status   status =
+        rf_conflict_show(call->conflict, item->read, item->now_ms, &shown);
+    if (status == RF_STORE_ABSENT) {
+        item->exists = item->is_set = false;
+        return true;
+    }
+    if (status != RF_STORE_FOUND) {
+        return refuse(call, rf_conflict_rc(status), NULL);
+    }
+    item->is_set = shown.n != 1;
+    item->value = shown.list[0].value.bytes;
+    item->expiry_ms = shown.list[0].value.expiry_ms;
+    if (shown.list[0].blob != NULL) {
+        rf_blob_drop(item->blob);
+        item->blob = rf_blob_take(shown.list[0].blob);
+    }
+    rf_shown_values_fini(&shown);
+    return !item->is_set || refuse(call, RF_PLUGIN_OFF, NULL);
 }
 
 /* False: the call is refused. */
@@ -67,16 +97,16 @@ static bool ask_plugin(struct call *call, const struct rf_folded *item,
                       "the item has more than 128 KiB; read it, and write it with If-Match");
     }
     enum rf_store_status status =
-        rf_conflict_patch(call->update.conflict, &call->update.sent, item->exists ? &present : NULL,
-                          item->now_ms, reply);
+        rf_conflict_patch(call->conflict, &call->queued.patch.request.row,
+                          item->exists ? &present : NULL, item->now_ms, reply);
     if (status == RF_STORE_BAD_VALUE) {
-        call->update.outcome.rc = reply->is_refused ? RF_UPDATE_REFUSED : RF_VALUE_REFUSED;
-        snprintf(call->detail, sizeof(call->detail), "%.*s", (int)reply->value->size,
+        char reason[REASON_MAX + 1];
+        snprintf(reason, sizeof(reason), "%.*s", (int)reply->value->size,
                  (const char *)reply->value->data);
-        return false;
+        return refuse(call, reply->is_refused ? RF_UPDATE_REFUSED : RF_VALUE_REFUSED, reason);
     }
     if (status != RF_STORE_FOUND) {
-        return refuse(call, rf_conflict_rc(status), "");
+        return refuse(call, rf_conflict_rc(status), NULL);
     }
     if (reply->removes && !call->may_remove) {
         return refuse(call, RF_FORBIDDEN,
@@ -119,69 +149,84 @@ static bool change_item(const struct call *call, struct rf_folded *item,
     return reply->value != NULL || ttl_ms != 0;
 }
 
-static bool apply(struct rf_patch *update, struct rf_folded *item)
+static bool apply(struct rf_patch *patch, struct rf_folded *item)
 {
-    struct call             *call = (struct call *)update;
+    struct call             *call = (struct call *)rf_patch_task_of(patch);
     struct rf_conflict_reply reply = {0};
-    bool                     touches = update->sent.value.size == 0;
-    update->outcome.rc = RF_OK;
-    if (call->precondition != NULL && !meets_condition(call, item)) {
-        return refuse(call, RF_PRECONDITION_FAILED, item->exists ? "" : "there is no item");
+    bool                     touches = patch->request.row.value.size == 0;
+    if ((item->is_set && !take_sibling(call, item)) || !meets_condition(patch, item)) {
+        return false;
     }
     if (touches && !item->exists) {
-        return refuse(call, RF_ITEM_NOT_FOUND, "");
+        return refuse(call, RF_ITEM_NOT_FOUND, NULL);
     }
     if (touches && item->value.size > RF_IDEM_VALUE_MAX) {
         return refuse(call, RF_TOO_LARGE,
                       "the item has more than 8 MiB; write it again with a ttl");
     }
     if (call->returns == RF_RETURN_OLD) {
-        keep_value(call, item);
+        keep_value(patch, item);
     }
     bool has_changed =
         (touches || ask_plugin(call, item, &reply)) && change_item(call, item, &reply);
-    if (call->returns == RF_RETURN_NEW) {
-        keep_value(call, item);
+    if (call->returns == RF_RETURN_NEW && patch->answer.rc == RF_OK) {
+        keep_value(patch, item);
     }
-    call->expiry_ms = item->expiry_ms;
+    patch->answer.expiry_ms = item->expiry_ms;
     rf_conflict_reply_fini(&reply);
     return has_changed;
 }
 
 /* ---- On the request's thread ---- */
 
-/* The answer has no version. That of the fold's write may contain later updates, which a write with If-Match would then undo. */
+static void answer_refusal(struct rf_item_op *op, const struct rf_completion *refusal)
+{
+    char reason[REASON_MAX + 1] = "";
+    if (refusal->has_value) {
+        snprintf(reason, sizeof(reason), "%.*s", (int)refusal->value.size,
+                 (const char *)refusal->value.data);
+    }
+    if (refusal->rc == RF_PRECONDITION_FAILED && (reason[0] != 0 || !refusal->has_value)) {
+        rf_api_item_unmet(op, reason);
+    } else {
+        rf_api_item_problem(op, refusal->rc, reason[0] == 0 ? NULL : reason,
+                            refusal->rc == RF_ANSWER_FORGOTTEN ? "\"write_outcome\":\"applied\""
+                                                               : NULL);
+    }
+}
+
+/* The answer to an update has no version. That of the fold's write may contain later updates, which a write with If-Match would then undo. */
 static void answer(struct rf_task *task, struct rf_thread *thread)
 {
-    struct call       *call = (struct call *)task;
-    struct rf_item_op *op = call->op;
-    enum rf_rc         rc = call->update.outcome.rc;
+    struct call                *call = (struct call *)task;
+    struct rf_item_op          *op = call->op;
+    const struct rf_patch      *patch = &call->queued.patch;
+    const struct rf_completion *outcome = &patch->answer;
     (void)thread;
-    rf_exchange_take_back(op, rc == RF_OK && call->has_value ? call->value.size : 0);
-    rf_api_offer_time(op->exchange,
-                      op->client.table); /* a client takes its lack for the end of stamps */
-    if (rc == RF_OK) {
-        rf_api_answer_value(op, call->has_value ? &call->value : NULL, call->expiry_ms, NULL);
-    } else if (rc == RF_OVERLOADED && !call->update.has_run) {
+    rf_exchange_take_back(op, outcome->has_value ? outcome->value.size : 0);
+    /* A client takes its lack for the end of stamps. */
+    rf_api_offer_time(op->exchange, op->client.table);
+    if (patch->reply.rc == RF_OVERLOADED) {
         rf_api_item_problem(
-            op, rc, "the update has waited too long, behind others of this item or for the node",
-            NULL);
-    } else if (!call->update.has_run) {
-        rf_api_item_answer(op, &call->update.outcome);
-    } else if (rc == RF_PRECONDITION_FAILED && call->tag[0] != 0) {
-        rf_api_item_unmet(op, call->tag);
+            op, RF_OVERLOADED,
+            "the update has waited too long, behind others of this item or for the node", NULL);
+    } else if (patch->reply.rc != RF_OK || (patch->is_write && outcome->rc == RF_OK)) {
+        rf_api_item_answer(op, &patch->reply);
+    } else if (outcome->rc == RF_OK) {
+        rf_api_answer_value(op, outcome->has_value ? &outcome->value : NULL, outcome->expiry_ms,
+                            NULL);
     } else {
-        rf_api_item_problem(op, rc, call->detail[0] == 0 ? NULL : call->detail, NULL);
+        answer_refusal(op, outcome);
     }
 }
 
 static void release(struct rf_task *task)
 {
     struct call *call = (struct call *)task;
-    rf_blob_drop(call->update.sent.blob);
-    rf_plugin_use_drop(call->update.conflict);
+    rf_blob_drop(call->queued.patch.request.row.blob);
+    rf_blob_drop(call->queued.patch.blob);
+    rf_plugin_use_drop(call->conflict);
     rf_mem_free(call->precondition);
-    rf_blob_drop(call->blob);
 }
 
 static bool fail(struct rf_item_request *item, enum rf_rc rc, const char *detail)
@@ -223,7 +268,14 @@ bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_tab
                 "the table's conflict plugin has failed on this node, and is not called now");
 }
 
-bool rf_api_make_update(struct rf_item_op *op, const struct rf_item_request *item)
+static uint64_t hash_options(const struct call *call)
+{
+    uint8_t options[2 + 8] = {call->queued.patch.is_write, (uint8_t)call->returns};
+    rf_store_le(options + 2, call->new_ttl_s, 8);
+    return rf_hash64(rf_slice(options, sizeof(options)), rf_precondition_hash(call->precondition));
+}
+
+bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item)
 {
     struct rf_exchange *exchange = op->exchange;
     struct call        *call = RF_NEW(struct call);
@@ -233,11 +285,11 @@ bool rf_api_make_update(struct rf_item_op *op, const struct rf_item_request *ite
     }
     bool touches = item->value_size == 0;
     *call = (struct call){
-        .update = {.task = {.run = rf_patch_enqueue, .done = answer, .release = release},
-                   .table = op->client.table,
-                   .sent = op->client.row,
-                   .conflict = rf_plugin_use_take(op->conflict),
-                   .apply = apply},
+        .queued.task = {.run = rf_patch_enqueue, .done = answer, .release = release},
+        .queued.patch = {.request = op->client,
+                         .is_write = !item->update,
+                         .apply = item->update ? apply : meets_condition},
+        .conflict = rf_plugin_use_take(op->conflict),
         .op = op,
         .precondition = exchange->precondition,
         .ttl_s = item->ttl_s,
@@ -249,9 +301,12 @@ bool rf_api_make_update(struct rf_item_op *op, const struct rf_item_request *ite
         .may_remove = rf_access_item(exchange->role, RF_MAY_DELETE, rf_item_table(item),
                                      op->client.row.key, unused) == RF_OK,
     };
-    rf_blob_take(call->update.sent.blob);
+    if (op->client.versioning == RF_BY_KEY) {
+        rf_idem_complete(&call->queued.patch.request, hash_options(call));
+    }
+    rf_blob_take(op->client.row.blob);
     exchange->precondition = NULL;
     op->is_update = true;
-    op->task = &call->update.task;
+    op->task = &call->queued.task;
     return true;
 }

@@ -2,10 +2,14 @@
  * test_keyed.c. A client's strong read is left out: the tests say what it has found. */
 #include "trio_util.h"
 
+static bool has_completions; /* all tests run without them, and with them */
+
 static int set_up(void **state)
 {
     const struct rf_table table = test_table(TABLE);
-    return set_up_table(state, &table);
+    (void)set_up_table(state, &table);
+    set_completions(*state, has_completions);
+    return 0;
 }
 
 static const struct rf_version nothing = {0, 0};
@@ -180,6 +184,7 @@ static void an_overdue_row_is_not_completed(void **state)
     bench->lost = NULL;
     table.tombstone_grace_ms = 1000;
     struct rf_view *view = test_view(NODES, &table, 1);
+    view->has_completions = has_completions;
     for (uint32_t node = 1; node < NODES; node++) {
         struct rf_event event = {.kind = RF_EV_VIEW, .as.view = view};
         step(bench, node, &event);
@@ -194,7 +199,7 @@ static void an_overdue_row_is_not_completed(void **state)
     assert_int_equal(RF_OK, write_now(bench, 1, "b", nothing).rc);
 }
 
-/* The next version of a lasting item has a record with a whole row. It ends soon after the requests that can ask for it, for there is one
+/* Without completions, the next version of a lasting item has a record with a whole row. It ends soon after the requests that can ask for it, for there is one
  * for each version, and a new owner copies them all. Method: the coordinator dies before it sends the row. */
 static void a_lasting_item(struct bench *bench, uint64_t later_ms, enum rf_rc expected)
 {
@@ -216,7 +221,7 @@ static void requests_under_way_are_remembered(void **state)
 
 static void records_of_lasting_items_end(void **state)
 {
-    a_lasting_item(*state, 4700, RF_OK);
+    a_lasting_item(*state, 4700, has_completions ? RF_PRECONDITION_FAILED : RF_OK);
 }
 
 /* Replicas know from its record that there was a lock, and have forgotten the lock itself, which has expired. The next client's
@@ -237,12 +242,6 @@ static void a_forgotten_lock(void **state)
     assert_false(rf_row_live(expired, bench->now.wall_ms));
     assert_int_equal(RF_OK, write_now(bench, 1, "b", expired->version).rc);
     assert_value(bench, 2, "b");
-}
-
-static bool is_accept(const struct delivery *one)
-{
-    const struct rf_message *message = &one->event.as.message;
-    return message->kind == RF_MSG_WRITE && message->mode == RF_WRITE_ACCEPT;
 }
 
 /* A row that lost stays on one replica, with a higher version than the winner's. It never comes back. Method: two
@@ -394,5 +393,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_loser_far_behind, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_winner_that_gave_way, set_up, tear_down),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    has_completions = true;
+    return failed + cmocka_run_group_tests(tests, NULL, NULL);
 }
