@@ -77,7 +77,10 @@ func (c *Client) batch(ctx context.Context, r request, ops []Op, consistency Con
 	for _, op := range ops {
 		body.Operations = append(body.Operations, op.wire)
 	}
-	r.method, r.path, r.body = http.MethodPost, "/api/v1/batch", marshal(body)
+	if len(ops) != 0 {
+		r.key = ops[0].wire.key()
+	}
+	r.table, r.method, r.path, r.body = c.table, http.MethodPost, "/api/v1/batch", marshal(body)
 	if err := c.meetMembers(ctx, &r); err != nil {
 		return nil, false, err
 	}

@@ -17,6 +17,8 @@ const (
 	membersKeep = time.Second
 	cursorEvery = 5 * time.Second // without a change: the logs go on for other tables
 	outagePause = time.Second     // at most
+	slowLog     = time.Second     // a log that takes so long to fail holds the others up
+	skipLog     = 5 * time.Second // for which it is then left out
 	readsMax    = 512             // in one batch
 )
 
@@ -79,6 +81,7 @@ type feed struct {
 	localTo   string // another region of a `local` table has other states, so it counts as another table
 	ringDue   time.Time
 	cursorDue time.Time
+	logDue    map[string]time.Time // by the id of a member that hangs
 }
 
 // Changes calls each with the last state of every key that changes, at least once, until that returns an error or the context ends.
@@ -86,9 +89,9 @@ type feed struct {
 func (c *Client) Changes(ctx context.Context, options *ChangesOptions, each func(Change) error) error {
 	o := orZero(options)
 	saved, err := parseCursor(o.Cursor, o.Prefix)
-	f := &feed{Client: c, prefix: o.Prefix, each: each, cursor: saved}
+	f := &feed{Client: c, prefix: o.Prefix, each: each, cursor: saved, logDue: map[string]time.Time{}}
 	for ended := false; err == nil && !ended; {
-		if err = f.readRing(ctx); err == nil && f.cursor.Table == "" {
+		if err = f.readMembers(ctx); err == nil && f.cursor.Table == "" {
 			err = f.listTable(ctx)
 		} else if err == nil {
 			ended, err = f.followLogs(ctx, o.Once)
@@ -109,21 +112,18 @@ func (f *feed) insist(ctx context.Context, send func() error) error {
 	}
 }
 
-// readRing lets a new member hold the horizon where it is, until it was read to its end.
-func (f *feed) readRing(ctx context.Context) error {
+// readMembers lets a new member hold the horizon where it is, until it was read to its end.
+func (f *feed) readMembers(ctx context.Context) error {
 	if time.Now().Before(f.ringDue) {
 		return nil
 	}
-	var read ring
+	var read *ring
 	err := f.insist(ctx, func() (err error) {
-		read, err = decode[ring](f.send(ctx, request{method: http.MethodGet, path: "/api/v1/ring", query: url.Values{"table": {f.table}}}))
+		read, err = f.readRing(ctx, request{table: f.table, key: f.prefix, ofFeed: true})
 		return err
 	})
 	if err != nil {
 		return err
-	}
-	if f.config.Route {
-		f.takeRing(f.table, &read)
 	}
 	f.members, f.replicas, f.ringDue = nil, read.N, time.Now().Add(membersKeep)
 	f.localTo = read.LocalTo
@@ -141,11 +141,16 @@ func (f *feed) readRing(ctx context.Context) error {
 
 // readLog returns nil if the member cannot answer now, which holds nothing up. It may not know a new table yet.
 func (f *feed) readLog(ctx context.Context, of member, position string, horizon int64) (*logPage, error) {
-	if !of.Alive {
+	began := time.Now()
+	if !of.Alive || began.Before(f.logDue[of.ID]) {
 		return nil, nil
 	}
 	query := url.Values{"member": {of.Name}, "position": {position}, "prefix": {f.prefix}, "newer_than": {strconv.FormatInt(horizon, 10)}}
-	page, err := decode[logPage](f.send(ctx, request{method: http.MethodGet, path: f.tablePath() + "/log", query: query, tries: 2}))
+	page, err := decode[logPage](f.send(ctx, request{method: http.MethodGet, path: f.tablePath() + "/log", query: query, tries: 2,
+		table: f.table, key: f.prefix, ofFeed: true}))
+	if err != nil && time.Since(began) >= slowLog {
+		f.logDue[of.ID] = time.Now().Add(skipLog)
+	}
 	problem := problemOf(err)
 	switch {
 	case err == nil && page.MemberID == of.ID:
@@ -288,7 +293,7 @@ func (f *feed) readItems(ctx context.Context, reads []Op) error {
 	for most := readsMax; len(reads) != 0; {
 		batch := reads[:least(len(reads), most)]
 		var results []Result
-		err := f.insist(ctx, func() (err error) { results, _, err = f.batch(ctx, request{repeatable: true}, batch, ""); return err })
+		err := f.insist(ctx, func() (err error) { results, _, err = f.batch(ctx, request{ofFeed: true}, batch, ""); return err })
 		if problemOf(err).Status == 413 && len(batch) > 1 {
 			most = len(batch) / 2
 			continue

@@ -1,6 +1,6 @@
 // Package ringfort is a client for the Ringfort key-value store.
 //
-// Keys are strings, which may hold any bytes. A failed request is repeated on another node where that is safe. Each method ends when its
+// Keys are strings, which may hold any bytes. A failed or late request also goes to another node where that is safe. Each method ends when its
 // context does, and takes nil for its options.
 package ringfort
 
@@ -33,7 +33,7 @@ const (
 
 // Config says how a client reaches a cluster. The zero value uses the variables of the command line.
 type Config struct {
-	// URLs are nodes of the cluster. Default: $RINGFORT_URL, or https://127.0.0.1:7443.
+	// URLs are nodes of the cluster. Default: $RINGFORT_URL and $RINGFORT_URLS, or https://127.0.0.1:7443.
 	URLs []string
 	// Token is the bearer token. Default: $RINGFORT_TOKEN, unless another credential is given.
 	Token string
@@ -45,6 +45,9 @@ type Config struct {
 	CertFile string
 	// KeyFile has its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY.
 	KeyFile string
+	// TLS is for certificates that are not in files, and for other settings of TLS. The client uses a copy, without NextProtos.
+	// Its RootCAs and its certificate count in place of the variables, and CAFile and CertFile replace them.
+	TLS *tls.Config
 	// Table is the table of the client. Default: "default".
 	Table string
 	// Tries is how often a request is sent at most. Default: 5.
@@ -58,6 +61,8 @@ type Config struct {
 	// NoStamps lets the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy item then learns
 	// its outcome even if a replica fails during it.
 	NoStamps bool
+	// NoHedging lets a call wait for its node until Timeout, and only then try another one.
+	NoHedging bool
 	// Traceparent returns the header of W3C Trace Context for a call, or "". Nodes put its trace id into their errors and logs.
 	Traceparent func(context.Context) string
 }
@@ -71,16 +76,22 @@ type Client struct {
 
 // cluster is what the clients of all tables share.
 type cluster struct {
-	config    Config
-	transport *http.Transport
-	closed    atomic.Bool
-	stamps    stamps
+	config     Config
+	transport  *http.Transport
+	closed     atomic.Bool
+	stamps     stamps
+	nodes      nodes
+	latencies  latencies
+	hedges     budget
+	retries    budget                    // while all nodes are overloaded
+	keyRefused atomic.Pointer[time.Time] // when a node last took no idempotency key for an update or a condition
 
-	mu      sync.Mutex
-	avoid   map[string]time.Time // by URL: until when it is asked last
-	rings   map[string]*ring     // by table
-	ringDue map[string]time.Time // by table; "" stands for the members alone
-	members []string             // URLs, from the last ring
+	mu         sync.Mutex
+	regions    regions
+	firstRings map[string]chan struct{} // by table, until a read of its ring has been answered; closed when the latest one has ended
+	rings      map[string]*ring         // by table
+	ringDue    map[string]time.Time     // by table; "" stands for the members alone
+	members    []string                 // URLs, from the last ring
 }
 
 // New checks the configuration. The client connects with its first request.
@@ -100,8 +111,11 @@ func New(config Config) (*Client, error) {
 		MaxIdleConnsPerHost: 1024,
 		DisableCompression:  true,
 	}
-	shared := &cluster{config: config, transport: transport,
-		avoid: map[string]time.Time{}, rings: map[string]*ring{}, ringDue: map[string]time.Time{}}
+	shared := &cluster{config: config, transport: transport, hedges: budget{size: 10}, retries: budget{size: 100},
+		nodes: nodes{byURL: map[string]health{}}, latencies: latencies{usual: map[kind]latency{}},
+		regions:    regions{map[string]string{}, map[string]string{}, map[string]time.Time{}},
+		firstRings: map[string]chan struct{}{}, rings: map[string]*ring{}, ringDue: map[string]time.Time{}}
+	shared.nodes.probe = shared.probe
 	return &Client{cluster: shared, table: config.Table}, nil
 }
 
@@ -129,7 +143,8 @@ func (c *Config) complete() error {
 	if c.Tries < 0 || c.Timeout < 0 {
 		return errors.New("Tries and Timeout must not be negative")
 	}
-	if c.Token+c.TokenFile+c.CertFile == "" {
+	c.TLS = either(c.TLS, &tls.Config{})
+	if c.Token+c.TokenFile+c.CertFile == "" && len(c.TLS.Certificates) == 0 && c.TLS.GetClientCertificate == nil {
 		c.Token, c.CertFile = os.Getenv("RINGFORT_TOKEN"), os.Getenv("RINGFORT_CLIENT_CERT")
 		c.KeyFile = either(c.KeyFile, os.Getenv("RINGFORT_CLIENT_KEY"))
 	}
@@ -144,29 +159,66 @@ func (c *Config) complete() error {
 	if strings.IndexFunc(c.Token, func(r rune) bool { return r < ' ' || r > '~' }) >= 0 {
 		return errors.New("the token has a line break or another character that no token has")
 	}
-	c.CAFile = either(c.CAFile, os.Getenv("RINGFORT_CA"))
+	if c.TLS.RootCAs == nil {
+		c.CAFile = either(c.CAFile, os.Getenv("RINGFORT_CA"))
+	}
 	c.Table, c.Tries, c.Timeout = either(c.Table, "default"), either(c.Tries, 5), either(c.Timeout, 10*time.Second)
 	return c.completeURLs()
 }
 
+// splitURLs takes a list apart at commas and white space, removes closing slashes, and shuffles.
+func splitURLs(list string) []string {
+	urls := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	for i := range urls {
+		urls[i] = strings.TrimRight(urls[i], "/")
+	}
+	shuffle(urls)
+	return urls
+}
+
+// urlsOfEnvironment ignores a RINGFORT_URLS that lacks RINGFORT_URL, since it is left over from another cluster.
+func urlsOfEnvironment() []string {
+	all := splitURLs(os.Getenv("RINGFORT_URLS"))
+	first := splitURLs(either(os.Getenv("RINGFORT_URL"), either(strings.Join(all, ","), "https://127.0.0.1:7443")))
+	if len(without(first, all)) != 0 {
+		return first
+	}
+	return append(first, without(all, first)...)
+}
+
+func without(list, unwanted []string) (kept []string) {
+	isUnwanted := map[string]bool{}
+	for _, one := range unwanted {
+		isUnwanted[one] = true
+	}
+	for _, one := range list {
+		if !isUnwanted[one] {
+			kept = append(kept, one)
+		}
+	}
+	return kept
+}
+
 func (c *Config) completeURLs() error {
-	list := either(strings.Join(c.URLs, ","), either(os.Getenv("RINGFORT_URL"), "https://127.0.0.1:7443"))
-	c.URLs = strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	if list := strings.Join(c.URLs, ","); list != "" {
+		c.URLs = splitURLs(list)
+	} else {
+		c.URLs = urlsOfEnvironment()
+	}
 	valid := len(c.URLs) != 0
-	for i, text := range c.URLs {
+	for _, text := range c.URLs {
 		parsed, err := url.Parse(text)
 		valid = valid && err == nil && parsed.Scheme == "https" && parsed.Host != ""
-		c.URLs[i] = strings.TrimRight(text, "/")
 	}
 	if !valid {
 		return errors.New("the URLs of nodes look like https://host:7443") // not quoted: it may be a token in the wrong place
 	}
-	shuffle(c.URLs)
 	return nil
 }
 
 func (c *Config) tls() (*tls.Config, error) {
-	config := &tls.Config{}
+	config := c.TLS.Clone()
+	config.NextProtos = nil // a node would choose HTTP/2, which this transport does not speak
 	if c.CAFile != "" {
 		pem, err := os.ReadFile(c.CAFile)
 		if err != nil {
@@ -185,7 +237,11 @@ func (c *Config) tls() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
+		config.Certificates, config.GetClientCertificate = []tls.Certificate{pair}, nil
+	}
+	if len(config.Certificates) == 1 && config.GetClientCertificate == nil {
 		// Go would not offer a certificate whose issuer the node does not name.
+		pair := config.Certificates[0]
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config, nil
@@ -198,6 +254,20 @@ func either[T comparable](given, otherwise T) T {
 		return otherwise
 	}
 	return given
+}
+
+func least[T int | int64 | time.Duration](a, b T) T {
+	if a < b {
+		return a
+	}
+	return b
+}
+
+func greatest[T float64 | time.Duration](a, b T) T {
+	if a > b {
+		return a
+	}
+	return b
 }
 
 // orZero lets callers pass nil for their options.

@@ -20,8 +20,8 @@ var (
 	ErrSiblings = errors.New("ringfort: the item has several values: merge its Siblings, and put the result with its Context")
 	// ErrLocked means that somebody else has the lock.
 	ErrLocked = errors.New("ringfort: somebody else has the lock")
-	// ErrLockLost means that a lock could not be renewed in time, so somebody else may have had it meanwhile.
-	ErrLockLost = errors.New("ringfort: the lock could not be renewed in time")
+	// ErrLockLost means that a lock could not be renewed in time or was taken away, so somebody else may have had it meanwhile.
+	ErrLockLost = errors.New("ringfort: the lock is not held any more")
 
 	errClosed = errors.New("the client is closed")
 )
@@ -33,6 +33,7 @@ type Error struct {
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
 	// WriteOutcome is "not_applied" if none of the tries of a write can have been applied, and else "unknown".
+	// It is "applied" if an update has taken effect, and the nodes no longer have its result.
 	WriteOutcome string `json:"write_outcome"`
 	Retryable    bool   `json:"retryable"`
 	RequestID    string `json:"request_id"`
@@ -66,7 +67,7 @@ func (e *Error) Is(target error) bool {
 	case ErrNotFound:
 		return e.Code == "RF-ITEM-NOT-FOUND"
 	case ErrConflict:
-		return e.Status == 412
+		return e.Status == 412 && e.Code != ""
 	case ErrRefused:
 		return e.Code == "RF-UPDATE-REFUSED"
 	case ErrUnknownOutcome:

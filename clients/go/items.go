@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	itemPath = "/api/v1/item"
-	waitMax  = 30 * time.Second // of one request of a watch
+	itemPath   = "/api/v1/item"
+	waitMax    = 30 * time.Second // of one request of a watch
+	keylessFor = time.Minute      // updates and conditions get no idempotency key, after a node has refused one
 )
 
 // Item is an item as it was read or written.
@@ -174,6 +175,8 @@ type WriteOptions struct {
 	IfVersion string
 	// IfAbsent writes only while there is no item.
 	IfAbsent bool
+	// IfExists writes only while there is an item.
+	IfExists bool
 	// Context is, in a table with siblings, that of the item whose values this write replaces.
 	Context string
 	// W is how many replicas must acknowledge. Default: the table's quorum. Such a write is not repeated when its outcome is unknown.
@@ -182,24 +185,58 @@ type WriteOptions struct {
 	IdempotencyKey string
 }
 
-func condition(ifVersion string, ifAbsent bool) map[string]string {
+func condition(ifVersion string, ifAbsent, ifExists bool) (map[string]string, error) {
+	if ifExists && (ifVersion != "" || ifAbsent) {
+		return nil, errors.New("ringfort: IfExists goes with neither IfVersion nor IfAbsent")
+	}
 	header := map[string]string{}
+	if ifExists {
+		header["If-Match"] = "*"
+	}
 	if ifVersion != "" {
 		header["If-Match"] = `"` + ifVersion + `"`
 	}
 	if ifAbsent {
 		header["If-None-Match"] = "*"
 	}
-	return header
+	return header, nil
 }
 
-// write gives a plain write a key, which makes its tries one. That needs a majority of the replicas, so one with a W gets none.
+// sendAgreed sends an update or a conditional write, with an idempotency key if the cluster takes one for these.
+func (c *Client) sendAgreed(ctx context.Context, key string, r request, ownKey string) (*response, error) {
+	if ownKey != "" {
+		r.header["Idempotency-Key"] = ownKey
+	}
+	if ownKey != "" || c.config.NoIdempotencyKeys || time.Since(orZero(c.keyRefused.Load())) < keylessFor {
+		return c.sendToKey(ctx, key, r)
+	}
+	r.header["Idempotency-Key"] = randomID()
+	answer, err := c.sendToKey(ctx, key, r)
+	if err != nil || !answer.refusesKey() || answer.inDoubt {
+		return answer, err
+	}
+	delete(r.header, "Idempotency-Key")
+	answer, err = c.sendToKey(ctx, key, r)
+	if now := time.Now(); err != nil || !answer.refusesKey() { // a table that takes no conditions has the same words
+		c.keyRefused.Store(&now)
+	}
+	return answer, err
+}
+
+// write gives a write a key, which makes its tries one. That needs a majority of the replicas, so one with a W gets none.
 func (c *Client) write(ctx context.Context, method, key string, value *[]byte, o WriteOptions) (wireItem, error) {
-	r := request{method: method, path: itemPath, header: condition(o.IfVersion, o.IfAbsent),
+	header, err := condition(o.IfVersion, o.IfAbsent, o.IfExists)
+	if err != nil {
+		return wireItem{}, err
+	}
+	r := request{method: method, path: itemPath, header: header, agreed: len(header) != 0,
 		body: marshal(wireOp{wireKey: keyOf(key), Table: c.table, Value: value, TTL: seconds(o.TTL), Context: o.Context, W: o.W})}
+	if r.agreed && o.W == 0 {
+		return decode[wireItem](c.sendAgreed(ctx, key, r, o.IdempotencyKey))
+	}
 	if o.IdempotencyKey != "" {
 		r.header["Idempotency-Key"] = o.IdempotencyKey
-	} else if len(r.header) == 0 && o.W == 0 && !c.config.NoIdempotencyKeys {
+	} else if o.W == 0 && !c.config.NoIdempotencyKeys {
 		r.header["Idempotency-Key"], r.mayStamp = randomID(), true
 	}
 	answer, err := c.sendToKey(ctx, key, r)
@@ -256,14 +293,16 @@ func (c *Client) Update(ctx context.Context, key string, change func(old []byte)
 	}
 }
 
-// waitFor waits for another version than after. The status is 304 when nothing has changed.
+// waitFor waits for another version than after; without that, it is a plain read. The status is 304 when nothing has changed.
 func (c *Client) waitFor(ctx context.Context, key, after string) (*response, error) {
-	query := c.itemQuery(key)
-	query.Set("wait", waitMax.String())
+	r := request{method: http.MethodGet, path: itemPath, query: c.itemQuery(key)}
+	r.query.Set("consistency", string(Strong))
+	r.query.Set("wait", waitMax.String())
 	if after != "" {
-		query.Set("after", after)
+		r.query.Set("after", after)
+		r.wait = waitMax
 	}
-	return c.sendToKey(ctx, key, request{method: http.MethodGet, path: itemPath, query: query, wait: waitMax})
+	return c.sendToKey(ctx, key, r)
 }
 
 // Watch calls each with the item, and then again whenever it has changed; with nil while there is none. Of quick changes the last one
@@ -271,7 +310,7 @@ func (c *Client) waitFor(ctx context.Context, key, after string) (*response, err
 func (c *Client) Watch(ctx context.Context, key string, each func(*Item) error) error {
 	for after := ""; ; {
 		answer, err := c.waitFor(ctx, key, after)
-		if err == nil && answer.status == 304 {
+		if err == nil && answer.isUnchanged() {
 			continue
 		}
 		body, err := decode[wireItem](answer, err)

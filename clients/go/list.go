@@ -50,7 +50,7 @@ func (c *Client) tablePath() string { return "/api/v1/tables/" + url.PathEscape(
 
 // list completes the request, and sends it. The page is nil when a wait has ended without a change.
 func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page, version string, err error) {
-	r.method, r.path = http.MethodGet, c.tablePath()+"/items"
+	r.table, r.method, r.path = c.table, http.MethodGet, c.tablePath()+"/items"
 	for name, value := range map[string]string{"prefix": o.Prefix, "start": o.Start, "end": o.End, "cursor": o.Cursor} {
 		if value != "" {
 			r.query.Set(name, value)
@@ -69,14 +69,14 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 	} else if err = c.meetMembers(ctx, &r); err == nil {
 		answer, err = c.send(ctx, r)
 	}
-	if err != nil || answer.status == 304 {
+	if err != nil || answer.isUnchanged() {
 		return nil, "", err
 	}
 	body, err := decode[wirePage](answer, nil)
 	if err != nil {
 		return nil, "", err
 	}
-	if !body.Ordered && (o.Start != "" || o.End != "" || o.Reverse || (r.wait != 0 && o.Limit != 0)) {
+	if !body.Ordered && (o.Start != "" || o.End != "" || o.Reverse || (r.query.Has("wait") && o.Limit != 0)) {
 		return nil, "", &Error{Status: 400, Code: "RF-BAD-QUERY", Detail: "the listing is not in order: that needs a table with key_groups, and keys of one group"}
 	}
 	page = &Page{Cursor: body.Cursor}
@@ -91,9 +91,6 @@ func (c *Client) Page(ctx context.Context, options *ListOptions) (*Page, error) 
 	o := orZero(options)
 	o.Limit = least(o.Limit, pageMax)
 	page, _, err := c.list(ctx, o, request{query: url.Values{}})
-	if err == nil && page == nil {
-		err = errors.New("ringfort: the answer is not that of a listing")
-	}
 	return page, err
 }
 
@@ -129,10 +126,11 @@ func (c *Client) Items(ctx context.Context, options *ListOptions, each func(*Ite
 
 // WatchItems is Watch for what Items finds: at most 1,000 items and 1 MiB. With a Limit, which needs a key group, the group may have any size.
 func (c *Client) WatchItems(ctx context.Context, options *ListOptions, each func([]*Item) error) error {
-	for query := (url.Values{"wait": {waitMax.String()}}); ; {
-		page, version, err := c.list(ctx, orZero(options), request{query: query, wait: waitMax})
+	for r := (request{query: url.Values{"wait": {waitMax.String()}}}); ; {
+		page, version, err := c.list(ctx, orZero(options), r)
 		if page != nil {
-			query.Set("after", version)
+			r.query.Set("after", version)
+			r.wait = waitMax
 			err = each(page.Items)
 		}
 		if err != nil {

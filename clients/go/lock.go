@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	clocksApart = 500 * time.Millisecond // by which the clocks of the nodes may differ: the default of clock.max_ahead
-	lockRetry   = 100 * time.Millisecond // after a write that has failed
-	settleTries = 3                      // for an unknown outcome, when nobody wants to wait
+	cancelGrace = time.Second // for which a cancelled call waits to give back what it may have taken
+	settleTries = 3           // for an unknown outcome, when nobody wants to wait
 )
 
 // LockOptions are those of Lock.
 type LockOptions struct {
 	// TTL is after how long the lock is free again when this process dies: at least 2 seconds, and by default 30.
+	// A table's max_ttl shortens it.
 	TTL time.Duration
 	// Wait is after how long without the lock the error is ErrLocked. Default: until the context ends. With NoWait, it is at once.
 	Wait time.Duration
@@ -31,9 +31,9 @@ type lock struct {
 	client     *Client
 	key, token string
 	ttl        time.Duration
-	version    string    // of the item, as far as it is known to be this lock's
-	mayExist   bool      // a write may have taken effect
-	sent       time.Time // of the last write that has succeeded
+	version    string // of the item, as far as it is known to be this lock's
+	mayExist   bool   // a write may have taken effect
+	grant      grant
 }
 
 // Lock holds a lock while work runs, and renews it. If that fails, the context of work ends, and the error is ErrLockLost.
@@ -46,43 +46,82 @@ func (c *Client) Lock(ctx context.Context, key string, options *LockOptions, wor
 	if l.ttl < 2*time.Second {
 		return errors.New("ringfort: the TTL of a lock is at least 2 seconds")
 	}
-	defer l.release()
-	if err := l.acquire(ctx, o.Wait); err != nil {
+	if err := l.acquireOrUndo(ctx, o.Wait); err != nil {
 		return err
 	}
-	clock, _, _ := strings.Cut(l.version, "-") // the time of the version, which is above that of every earlier one
-	working, stopWork := context.WithCancel(ctx)
-	renewing, stopRenewing := context.WithCancel(context.Background()) // work may go on for a while when ctx has ended
-	kept := make(chan struct{})
-	go func() {
-		l.keep(renewing)
-		stopWork()
-		close(kept)
-	}()
-	stop := func() {
-		stopRenewing()
-		<-kept
+	return l.hold(ctx, work)
+}
+
+// acquireOrUndo leaves no lock behind if it fails. After the end of the context, that may go on in the background.
+func (l *lock) acquireOrUndo(ctx context.Context, wait time.Duration) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	defer stop() // also after a panic
-	err := work(working, hex64(clock))
-	ended := time.Now()
-	stop()
-	if !ended.Before(l.until()) && (err == nil || errors.Is(err, context.Canceled)) {
-		return ErrLockLost
+	var err error
+	acquired, undone := make(chan struct{}), make(chan struct{})
+	go func() {
+		if err = l.acquire(ctx, wait); err == nil && ctx.Err() == nil {
+			select {
+			case acquired <- struct{}{}:
+				return
+			case <-ctx.Done():
+			}
+		}
+		l.release(ctx)
+		close(undone)
+	}()
+	select {
+	case <-acquired:
+		return nil
+	case <-undone:
+	case <-ctx.Done():
+		select {
+		case <-undone:
+		case <-time.After(cancelGrace):
+		}
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
 	return err
 }
 
-// until is up to when nobody else can have the lock.
-func (l *lock) until() time.Time { return l.sent.Add(l.ttl - clocksApart) }
+func (l *lock) hold(ctx context.Context, work func(context.Context, uint64) error) (err error) {
+	clock, _, _ := strings.Cut(l.version, "-") // the time of the version, which is above that of every earlier one
+	held := &lease{grant: l.grant}
+	held.Context, held.cancel = context.WithCancel(ctx)
+	renewing, stopRenewing := context.WithCancel(endless{ctx}) // work may go on for a while when ctx has ended
+	kept := make(chan struct{})
+	go func() {
+		held.guard(renewing)
+		stopRenewing()
+	}()
+	go func() {
+		l.keep(renewing, held)
+		close(kept)
+	}()
+	defer func() { // also after a panic
+		wasLost := held.left() == 0
+		held.cancel()
+		stopRenewing()
+		<-kept
+		if wasTaken := l.release(ctx); (wasLost || wasTaken) && (err == nil || errors.Is(err, context.Canceled)) {
+			err = ErrLockLost
+		}
+	}()
+	return work(held, hex64(clock))
+}
 
 // write returns false if the item has another version, or may have now.
 func (l *lock) write(ctx context.Context) (bool, error) {
-	sent := time.Now()
+	sent := thisMoment()
 	item, err := l.client.Put(ctx, l.key, []byte(l.token), &WriteOptions{TTL: l.ttl, IfVersion: l.version, IfAbsent: l.version == ""})
 	l.mayExist = l.mayExist || err == nil || errors.Is(err, ErrUnknownOutcome)
 	if err == nil {
-		l.version, l.sent = item.Version, sent
+		l.version, l.grant = item.Version, grant{sent, l.ttl}
+		if !item.ExpiresAt.IsZero() {
+			l.grant.life = least(l.ttl, item.ExpiresAt.Sub(item.Timestamp))
+		}
 	} else if errors.Is(err, ErrConflict) || errors.Is(err, ErrUnknownOutcome) {
 		return false, nil
 	}
@@ -102,6 +141,7 @@ func (l *lock) read(ctx context.Context) (*Item, error) {
 }
 
 // acquire writes an item again that turns out to be this lock's after an unknown outcome: only then its expiry is known.
+// The context ends no write, which could else take effect after the release.
 func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 	waiting := ctx
 	if wait != 0 {
@@ -110,7 +150,7 @@ func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 		defer cancel()
 	}
 	for lateTries := settleTries; ; {
-		if written, err := l.write(ctx); err != nil || (written && time.Now().Before(l.until())) {
+		if written, err := l.write(endless{ctx}); err != nil || (written && l.grant.left() > 0) {
 			return err
 		}
 		other, err := l.read(ctx)
@@ -136,50 +176,41 @@ func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 }
 
 // keep renews the lock until it is lost, or the context ends.
-func (l *lock) keep(ctx context.Context) {
+func (l *lock) keep(ctx context.Context, held *lease) {
 	patient := l.client
 	defer func() { l.client = patient }()
-	l.client = &Client{patient.cluster, patient.table, l.ttl / 4} // a node that hangs must leave time to ask another one
-	if l.client.hurry < time.Second {
-		l.client.hurry = time.Second
-	}
-	for ctx.Err() == nil && time.Now().Before(l.until()) {
-		held, cancel := context.WithDeadline(ctx, l.until())
-		l.renew(held)
-		cancel()
-	}
-}
-
-func (l *lock) renew(held context.Context) {
-	rest := time.Until(l.sent.Add(l.ttl / 3))
-	if rest < lockRetry {
-		rest = lockRetry
-	}
-	if sleep(held, rest) != nil {
-		return
-	}
-	if written, err := l.write(held); !written && err == nil {
-		if _, err := l.read(held); err == nil && l.version == "" {
-			l.sent = time.Time{}
+	l.client = &Client{patient.cluster, patient.table, greatest(time.Second, l.grant.life/4)} // a node that hangs must leave time to ask another one
+	for sleep(ctx, clockLook) == nil && held.left() > 0 {
+		if l.grant.sent.age() < l.grant.life/3-clockLook {
+			continue
+		}
+		if written, err := l.write(ctx); written {
+			held.renew(l.grant)
+		} else if err == nil {
+			if _, err := l.read(ctx); err == nil && l.version == "" {
+				held.renew(grant{sent: thisMoment()})
+			}
 		}
 	}
 }
 
-// release does not end with the caller's context. If it fails, the item expires.
-func (l *lock) release() {
-	ctx, cancel := context.WithTimeout(context.Background(), least(l.ttl, l.client.config.Timeout))
+// release does not end with the context. If it fails, the item expires. It returns whether somebody else has removed or replaced the
+// item before its time.
+func (l *lock) release(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(endless{ctx}, least(l.ttl, l.client.config.Timeout))
 	defer cancel()
 	// One more try, since a renewal that is still on its way may fail one.
-	for left := settleTries + 1; l.mayExist && left > 0; left-- {
+	for left, inDoubt := settleTries+1, false; l.mayExist && left > 0; left-- {
 		if l.version == "" {
 			if _, err := l.read(ctx); err != nil || l.version == "" {
-				return
+				return err == nil && !inDoubt && l.grant.life != 0 && l.grant.left() > 0
 			}
 		}
 		err := l.client.Delete(ctx, l.key, &WriteOptions{IfVersion: l.version})
 		if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnknownOutcome) {
-			return
+			break
 		}
-		l.version = ""
+		l.version, inDoubt = "", inDoubt || errors.Is(err, ErrUnknownOutcome)
 	}
+	return false
 }

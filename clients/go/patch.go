@@ -3,11 +3,9 @@ package ringfort
 // Atomic updates, which the nodes perform.
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -30,11 +28,14 @@ type PatchOptions struct {
 	TTL time.Duration
 	// NewTTL is only for an item that this call makes. Default: the table's.
 	NewTTL time.Duration
-	// IfVersion and IfAbsent are as for Put.
+	// IfVersion, IfAbsent and IfExists are as for Put.
 	IfVersion string
 	IfAbsent  bool
+	IfExists  bool
 	// Returns is by default the new value.
 	Returns Returns
+	// IdempotencyKey is as for Put. All calls with it get the result of the first.
+	IdempotencyKey string
 }
 
 func (c *Client) patch(ctx context.Context, key string, patch []byte, o PatchOptions) ([]byte, error) {
@@ -47,13 +48,18 @@ func (c *Client) patch(ctx context.Context, key string, patch []byte, o PatchOpt
 	if o.Returns != "" {
 		query.Set("return", string(o.Returns))
 	}
-	answer, err := c.sendToKey(ctx, key, request{method: http.MethodPatch, path: itemPath, query: query, body: patch,
-		header: condition(o.IfVersion, o.IfAbsent)})
+	header, err := condition(o.IfVersion, o.IfAbsent, o.IfExists)
+	if err != nil {
+		return nil, err
+	}
+	r := request{method: http.MethodPatch, path: itemPath, query: query, header: header, agreed: true, repeatable: len(patch) == 0,
+		body: append([]byte{}, patch...)} // a try that has lost may still read it when the call has returned
+	answer, err := c.sendAgreed(ctx, key, r, o.IdempotencyKey)
 	switch {
 	case err != nil:
 		return nil, err
 	case answer.problem != nil:
-		return nil, answer.failure(answer.problem)
+		return nil, answer.problem
 	case answer.status == 204:
 		return nil, nil
 	}
@@ -61,8 +67,7 @@ func (c *Client) patch(ctx context.Context, key string, patch []byte, o PatchOpt
 }
 
 // Patch changes the item atomically by a JSON Patch, which may also have "incr", "init" and "absent". It returns the new value, or nil
-// if there is none. A patch that does not fit the value fails with ErrRefused. One that may have taken effect is never repeated: it
-// fails with ErrUnknownOutcome.
+// if there is none. A patch that does not fit the value fails with ErrRefused. All tries of a call take effect once.
 func (c *Client) Patch(ctx context.Context, key string, patch []byte, options *PatchOptions) ([]byte, error) {
 	if len(patch) == 0 {
 		return nil, errors.New("ringfort: the patch is empty; Touch changes only the expiry")
@@ -76,8 +81,9 @@ type IncrOptions struct {
 	Path string
 	// Min and Max bound the result: beyond them nothing changes, and the error is ErrRefused. Bound makes them.
 	Min, Max *int64
-	// TTL and NewTTL are as for Patch.
-	TTL, NewTTL time.Duration
+	// TTL, NewTTL and IdempotencyKey are as for Patch.
+	TTL, NewTTL    time.Duration
+	IdempotencyKey string
 }
 
 // Bound is for Min and Max.
@@ -93,7 +99,8 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOp
 		Max   *int64 `json:"max,omitempty"`
 	}
 	o := orZero(options)
-	value, err := c.patch(ctx, key, marshal([]operation{{"incr", o.Path, by, o.Min, o.Max}}), PatchOptions{TTL: o.TTL, NewTTL: o.NewTTL})
+	value, err := c.patch(ctx, key, marshal([]operation{{"incr", o.Path, by, o.Min, o.Max}}),
+		PatchOptions{TTL: o.TTL, NewTTL: o.NewTTL, IdempotencyKey: o.IdempotencyKey})
 	if err != nil {
 		return 0, err
 	}
@@ -103,10 +110,8 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOp
 // numberAt follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended.
 func numberAt(document []byte, pointer string) (int64, error) {
 	var value any
-	decoder := json.NewDecoder(bytes.NewReader(document))
-	decoder.UseNumber()
-	if err := decoder.Decode(&value); err != nil {
-		return 0, fmt.Errorf("ringfort: the updated value is no JSON: %w", err)
+	if err := decodeExactly(document, &value); err != nil {
+		return 0, err
 	}
 	for _, name := range strings.Split(pointer, "/")[1:] {
 		switch parent := value.(type) {

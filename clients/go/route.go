@@ -12,7 +12,11 @@ import (
 	"time"
 )
 
-const ringKeep = time.Minute // then it is read again: it says which nodes are alive
+const (
+	ringPath      = "/api/v1/ring"
+	ringKeep      = time.Minute      // then it is read again: it says which nodes are alive
+	oneRegionKeep = 10 * time.Minute // the same for a client that does not route, in a cluster of one region
+)
 
 type member struct {
 	ID, Name, State, Region, Client string
@@ -68,53 +72,86 @@ func (r *ring) near(members []member) []member {
 	return kept
 }
 
-func (c *cluster) takeRing(table string, read *ring) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rings[table], c.members = read, aliveFirst(read.near(read.Nodes))
-	c.ringDue[table], c.ringDue[""] = time.Now().Add(ringKeep), time.Now().Add(ringKeep)
-}
+func (r *ring) spansRegions() bool { return len(r.near(r.Nodes)) != len(r.Nodes) }
 
-// currentRing reads the ring of a table when that is due, or with "" only the members. It is nil unless the client routes.
-func (c *cluster) currentRing(ctx context.Context, table string, next *request) (*ring, error) {
-	if !c.config.Route {
-		return nil, nil
-	}
-	c.mu.Lock()
-	known, isDue := c.rings[table], !time.Now().Before(c.ringDue[table])
-	if isDue {
-		c.ringDue[table] = time.Now().Add(time.Second)
-	}
-	c.mu.Unlock()
-	if !isDue {
-		return known, nil
-	}
-	ask := request{method: http.MethodGet, path: "/api/v1/ring", timeout: next.timeout, preparesWrite: next.method != http.MethodGet}
-	if table != "" {
-		ask.query = url.Values{"table": {table}}
+// readRing sends a request for the ring of its table, or without one for the members, and keeps what the client needs of it.
+func (c *cluster) readRing(ctx context.Context, ask request) (*ring, error) {
+	ask.method, ask.path = http.MethodGet, ringPath
+	if ask.table != "" {
+		ask.query = url.Values{"table": {ask.table}}
 	}
 	answer, err := c.send(ctx, ask)
-	if err != nil || answer.problem != nil {
-		return known, err
-	}
-	read, err := decode[ring](answer, nil)
 	if err != nil {
 		return nil, err
 	}
-	c.takeRing(table, &read)
+	read, err := decode[ring](answer, nil)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.firstRings, ask.table)
+	if err != nil || !c.regions.take(ask.table, answer.node, &read) {
+		return &read, err
+	}
+	c.ringDue[ask.table] = time.Now().Add(ringKeep)
+	if c.config.Route {
+		c.rings[ask.table], c.members, c.ringDue[""] = &read, aliveFirst(read.near(read.Nodes)), c.ringDue[ask.table]
+	} else if !read.spansRegions() {
+		c.ringDue[ask.table] = time.Now().Add(oneRegionKeep)
+	}
 	return &read, nil
+}
+
+// claimRing returns nil if the ring is not due, and else a channel that the caller closes when it has read it. A ring says whether the
+// client must stay in a region, so all calls wait for the first one.
+func (c *cluster) claimRing(ctx context.Context, table string) chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if first := c.firstRings[table]; first != nil {
+		c.mu.Unlock()
+		select {
+		case <-first:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+	}
+	isFirst := c.ringDue[table].IsZero() || c.firstRings[table] != nil
+	if !isFirst && time.Now().Before(c.ringDue[table]) {
+		return nil
+	}
+	c.ringDue[table] = time.Now().Add(time.Second)
+	read := make(chan struct{})
+	if isFirst {
+		c.firstRings[table] = read
+	}
+	return read
+}
+
+// currentRing reads the ring of the request's table when that is due. It is nil unless the client routes.
+func (c *cluster) currentRing(ctx context.Context, next *request) (*ring, error) {
+	if !c.config.Route && (next.table == "" || len(c.config.URLs) == 1) {
+		return nil, nil
+	}
+	if read := c.claimRing(ctx, next.table); read != nil {
+		defer close(read)
+		_, err := c.readRing(ctx, request{table: next.table, timeout: next.timeout, preparesWrite: next.isWrite()})
+		if err != nil && problemOf(err).Status == 0 { // after a refusal, the request gets its own
+			return nil, err
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rings[next.table], nil
 }
 
 // meetMembers comes before a request that any node may get. A client that routes then outlives the nodes of its URLs.
 func (c *cluster) meetMembers(ctx context.Context, next *request) error {
-	_, err := c.currentRing(ctx, "", next)
+	_, err := c.currentRing(ctx, next)
 	return err
 }
 
 // sendToKey sends the request to a node that has the key, when the client routes.
 func (c *Client) sendToKey(ctx context.Context, key string, r request) (*response, error) {
-	r.timeout = c.hurry
-	known, err := c.currentRing(ctx, c.table, &r)
+	r.table, r.key, r.timeout = c.table, key, c.hurry
+	known, err := c.currentRing(ctx, &r)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,8 @@ import (
 const (
 	stampFresh = time.Second // an answer that took longer has too old a time
 	stampKeep  = time.Minute
+	// If the two clocks part by more, the machine may have slept, and a TTL would count from before that.
+	stampDrift = 250 * time.Millisecond
 )
 
 // stamps has the last Ringfort-Time of each table.
@@ -23,7 +25,7 @@ type stamps struct {
 
 type stampTime struct {
 	nodeMicros, lastMicros int64
-	at                     time.Time
+	at                     moment
 }
 
 // note takes the header of an answer. Without one, the table gets no more stamps.
@@ -41,20 +43,20 @@ func (s *stamps) note(table, header string, took time.Duration) {
 		if s.times == nil {
 			s.times = map[string]stampTime{}
 		}
-		s.times[table] = stampTime{micros, last, time.Now()}
+		s.times[table] = stampTime{micros, last, thisMoment()}
 	}
 }
 
-// next returns 0 if the table has no time. Both clocks count, since the monotonic one may stand still while the machine sleeps.
+// next returns 0 if the table has no time.
 func (s *stamps) next(table string) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known, ok := s.times[table]
-	if !ok || time.Since(known.at) >= stampKeep || time.Since(known.at.Round(0)).Abs() >= stampKeep {
+	if !ok || known.at.age() >= stampKeep || known.at.drift() >= stampDrift {
 		return 0
 	}
 	known.lastMicros++
-	if now := known.nodeMicros + time.Since(known.at).Microseconds(); now > known.lastMicros {
+	if now := known.nodeMicros + time.Since(known.at.monotonic).Microseconds(); now > known.lastMicros {
 		known.lastMicros = now
 	}
 	s.times[table] = known
@@ -74,14 +76,14 @@ func (c *Client) sendStamped(ctx context.Context, r request) (*response, error) 
 			r.header = map[string]string{"Idempotency-Key": r.header["Idempotency-Key"], "Ringfort-Stamp": strconv.FormatInt(stamp, 10)}
 		}
 	}
-	began := time.Now()
+	began := thisMoment()
 	answer, err := c.send(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	offered := answer.header.Get("Ringfort-Time")
 	if offered != "" || answer.status < 300 || (answer.problem != nil && strings.HasPrefix(answer.problem.Code, "RF-STAMP-")) {
-		c.stamps.note(c.table, offered, time.Since(began))
+		c.stamps.note(c.table, offered, began.age())
 	}
 	return answer, nil
 }

@@ -31,7 +31,7 @@ func (c *Client) CreateTable(ctx context.Context, name string, settings map[stri
 	if err != nil {
 		return false, err
 	}
-	return c.changeTable(ctx, name, request{method: http.MethodPut, body: body, header: condition("", true)}, "RF-PRECONDITION-FAILED")
+	return c.changeTable(ctx, name, request{method: http.MethodPut, body: body, header: map[string]string{"If-None-Match": "*"}}, "RF-PRECONDITION-FAILED")
 }
 
 // DropTable drops a table with all its items, which needs the role admin. If there is none, dropped is false.

@@ -39,7 +39,7 @@ export class SiblingsError extends RingfortError {}
  * @param {boolean} inDoubt an earlier try of the request may have been applied */
 export function errorOf(status, problem, inDoubt) {
   const outcome = inDoubt && problem.write_outcome ? { write_outcome: "unknown" } : {};
-  return new (status === 412 ? Conflict : problem.code === "RF-UPDATE-REFUSED" ? Refused : RingfortError)(status, { ...problem, ...outcome });
+  return new (status === 412 && problem.code ? Conflict : problem.code === "RF-UPDATE-REFUSED" ? Refused : RingfortError)(status, { ...problem, ...outcome });
 }
 
 /** Is it an outage, and no refusal?

@@ -7,6 +7,8 @@ const REST_MS = 200; // between rounds that leave nothing to read
 const RING_MS = 1000; // for which the members are taken as known
 const CURSOR_MS = 5000; // between cursors without a change: the logs go on for other tables
 const OUTAGE_MS = 1000; // at most, between the tries during an outage
+const SLOW_MS = 1000; // a log that takes so long to fail holds the others up
+const SKIP_MS = 5000; // for which it is then left out
 const BATCH_MAX = 512;
 const KNOWN_BYTES = 16 << 20; // of each of the two generations of remembered keys
 const ENTRY_BYTES = 200; // that such a key takes besides its text
@@ -99,6 +101,9 @@ export class Feed {
   /** Another region of a `local` table has other states, so it counts as another table. */
   #localTo = "";
   #ringDue = 0;
+  /** By the id of a member that hangs.
+   * @type {Map<string, number>} */
+  #logDue = new Map();
   /** By the JSON text of a key; false: a read of all replicas has failed.
    * @type {Map<string, boolean>} */
   #wanted = new Map();
@@ -115,6 +120,7 @@ export class Feed {
   /** @returns {AsyncGenerator<Change, void>} */
   async *[Symbol.asyncIterator]() {
     for (let cursorDue = 0; ; ) {
+      this.#terms.signal?.throwIfAborted();
       await this.#readRing();
       const round = this.#cursor.table ? await this.#readLogs() : undefined;
       const hasLines = yield* (this.#cursor.table ? this.#readItems() : this.#list());
@@ -160,11 +166,14 @@ export class Feed {
    * @returns {Promise<LogPage | null>} */
   async #readLog({ id, name, alive }, position, horizon) {
     const params = { member: name, position: position || undefined, prefix: this.#terms.prefix, newer_than: horizon };
+    const began = performance.now();
+    if (began < (this.#logDue.get(id) ?? 0)) return null;
     try {
       const page = alive && await this.#cluster.send({ method: "GET", path: `${this.#path}/log`, params, tries: 2 });
       return page?.member_id === id ? page : null;
     } catch (error) {
       if (!(error instanceof RingfortError) || this.#cluster.isClosed()) throw error;
+      if (performance.now() - began >= SLOW_MS) this.#logDue.set(id, performance.now() + SKIP_MS);
       if (passes(error) || error.status >= 500 || ["RF-TABLE-NOT-FOUND", "RF-NODE-NOT-FOUND"].includes(error.code)) return null;
       const why = error.code === "RF-ROUTE-NOT-FOUND" ? "it, or the node that was asked, runs a release without a change log" : error.problem.detail;
       throw new RingfortError(error.status, { ...error.problem, detail: `cannot read the log of ${name}: ${why}` });
@@ -229,7 +238,7 @@ export class Feed {
   async #readBatch(keys) {
     const operations = keys.map((key) => ({ op: "get", ...JSON.parse(key), ...(this.#wanted.get(key) ? { r: this.#nReplicas } : { consistency: "strong" }) }));
     try {
-      return (await this.#insist({ method: "POST", path: "/api/v1/batch", json: { table: this.#terms.table, operations }, isRepeatable: true })).results;
+      return (await this.#insist({ method: "POST", path: "/api/v1/batch", json: { table: this.#terms.table, operations } })).results;
     } catch (error) {
       if (!(error instanceof RingfortError) || error.status !== 413) throw error;
       return keys.map(() => ({ status: 413, body: /** @type {RingfortError} */ (error).problem }));

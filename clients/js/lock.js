@@ -1,18 +1,22 @@
 // A lock: an item with a time to live, which is written only while there is none. Its value is random, so that a read settles a write
 // whose outcome is unknown.
+import { Moment } from "./clock.js";
 import { Conflict, LockLost, Locked, RingfortError } from "./errors.js";
 import { pause } from "./pause.js";
 
 const CLOCKS_MS = 500; // by which the clocks of the nodes may differ: the default of clock.max_ahead
-const RETRY_MS = 100; // after a write that has failed
+const LOOK_MS = 100; // between looks at the clocks: timers stand still while the machine sleeps
+const GRACE_MS = 1000; // for which an aborted call waits to give back what it may have taken
+const RELEASE_MS = 30000; // at most
 const TRIES = 3; // to settle an unknown outcome, when nobody wants to wait
 
 /** @typedef {{ value: object, version: string }} Item */
 /** @typedef {object} LockedItem
- * @property {(timeoutMs?: number) => Promise<Item | null>} get
- * @property {(value: string, ifVersion: string, timeoutMs?: number) => Promise<{ version: string }>} put
- * @property {(ifVersion: string) => Promise<void>} delete
- * @property {(version: string, ms: number) => Promise<unknown>} wait */
+ * @property {(limits: Limits) => Promise<Item | null>} get
+ * @property {(value: string, ifVersion: string, limits: Limits) => Promise<{ version: string, timestamp: number, expires_at?: number }>} put
+ * @property {(ifVersion: string, limits: Limits) => Promise<unknown>} delete
+ * @property {(version: string, signal: AbortSignal) => Promise<unknown>} wait */
+/** @typedef {{ timeout?: number, signal?: AbortSignal }} Limits */
 /** @typedef {{ name: string, token: string, ttlMs: number, waitMs: number, signal?: AbortSignal }} Terms */
 
 /** @param {unknown} error */
@@ -24,8 +28,8 @@ class Lock {
   #terms;
   #version = ""; // of the item, as far as it is known to be this lock's
   #mayExist = false; // a write may have taken effect
-  #sent = 0; // of the last write that has succeeded
-  #until = 0;
+  #sent = new Moment(); // of the last write that has succeeded
+  #lifeMs = 0; // that the node has granted it: a table's max_ttl may be below the ttl
   #ended = new AbortController();
 
   /** @param {LockedItem} item
@@ -35,8 +39,14 @@ class Lock {
     this.#terms = terms;
   }
 
+  #leftMs() {
+    return this.#lifeMs - CLOCKS_MS - this.#sent.age;
+  }
+
+  /** A lock that was lost stays lost, also if a clock is set back. */
   get held() {
-    return performance.now() < this.#until;
+    if (this.#leftMs() <= 0) this.#lose();
+    return !this.signal.aborted;
   }
 
   get signal() {
@@ -44,44 +54,54 @@ class Lock {
   }
 
   #lose() {
-    this.#until = 0;
     this.#ended.abort(new LockLost(412, { code: "RF-LOCK-LOST", detail: `the lock ${this.#terms.name} is not held any more` }));
   }
 
   /** false: the item has another version, or may have now.
-   * @param {number} [timeoutMs] */
-  async #write(timeoutMs) {
-    const sent = performance.now(), existed = this.#mayExist;
+   * @param {Limits} limits */
+  async #write(limits) {
+    const sent = new Moment(), existed = this.#mayExist;
     this.#mayExist = true;
     try {
-      this.#version = (await this.#item.put(this.#terms.token, this.#version, timeoutMs)).version;
+      const { version, timestamp, expires_at: expiresAt = Infinity } = await this.#item.put(this.#terms.token, this.#version, limits);
+      this.#version = version;
+      if (!this.fence || this.held) [this.#sent, this.#lifeMs] = [sent, Math.min(this.#terms.ttlMs, expiresAt - timestamp)];
+      return true;
     } catch (error) {
       this.#mayExist = existed || isUnknown(error);
       if (error instanceof Conflict || isUnknown(error)) return false;
       throw error;
     }
-    if (!this.fence || this.held) [this.#sent, this.#until] = [sent, sent + this.#terms.ttlMs - CLOCKS_MS]; // a lock that was lost stays lost
-    return true;
   }
 
   /** Returns the item of another holder.
-   * @param {number} [timeoutMs] */
-  async #read(timeoutMs) {
-    const item = await this.#item.get(timeoutMs);
+   * @param {Limits} limits */
+  async #read(limits) {
+    const item = await this.#item.get(limits);
     this.#version = item && String(item.value) === this.#terms.token ? item.version : "";
     return this.#version ? null : item;
   }
 
-  /** After an unknown outcome, the item that turns out to be this lock's is written again: only then its expiry is known. */
+  /** The time is kept here, since a wait that moves to another node begins anew.
+   * @param {string} version
+   * @param {number} ms */
+  async #waitForChange(version, ms) {
+    const enough = new AbortController(), changed = this.#item.wait(version, enough.signal);
+    await pause(Math.ceil(ms), this.#terms.signal, changed);
+    enough.abort();
+    await changed.catch((error) => error === enough.signal.reason || Promise.reject(error));
+  }
+
+  /** After an unknown outcome, the item that turns out to be this lock's is written again: only then its expiry is known.
+   * The signal ends no write, which could else take effect after the release. */
   async acquire() {
     const { name, waitMs, signal } = this.#terms, deadline = performance.now() + waitMs;
     signal?.throwIfAborted();
-    for (let lateTries = TRIES; !(await this.#write() && this.held); ) {
-      signal?.throwIfAborted();
-      let other = await this.#read();
+    for (let lateTries = TRIES; !(await this.#write({}) && this.#leftMs() > 0); ) {
+      let other = await this.#read({ signal });
       while (other && performance.now() < deadline) {
-        await this.#item.wait(other.version, Math.max(1, deadline - performance.now()));
-        other = await this.#read();
+        await this.#waitForChange(other.version, deadline - performance.now());
+        other = await this.#read({ signal });
       }
       if (performance.now() >= deadline) lateTries--;
       if (other || lateTries === 0) throw new Locked(412, { code: "RF-LOCKED", detail: `the lock ${name} was not free in time` });
@@ -91,17 +111,16 @@ class Lock {
 
   /** Aborts the signal in time, also while a renewal hangs. */
   async guard() {
-    while (this.held) await pause(this.#until - performance.now(), this.signal);
-    this.#lose();
+    while (this.held) await pause(Math.min(this.#leftMs(), LOOK_MS), this.signal);
   }
 
   async keep() {
-    const timeoutMs = Math.max(1000, this.#terms.ttlMs / 4); // a node that hangs must leave time to ask another one
     while (this.held) {
-      await pause(Math.max(RETRY_MS, this.#sent + this.#terms.ttlMs / 3 - performance.now()), this.signal);
+      await pause(LOOK_MS, this.signal);
+      const limits = { timeout: Math.max(1000, this.#lifeMs / 4), signal: this.signal }; // a node that hangs must leave time to ask another one
       try {
-        if (!this.held || await this.#write(timeoutMs)) continue;
-        await this.#read(timeoutMs);
+        if (!this.held || this.#sent.age < this.#lifeMs / 3 - LOOK_MS || await this.#write(limits)) continue;
+        await this.#read(limits);
         if (!this.#version) this.#lose();
       } catch {
         // tried again while there is time
@@ -109,20 +128,29 @@ class Lock {
     }
   }
 
-  /** If this fails, the item expires. */
+  /** If this fails, the item expires. Returns whether somebody else has removed or replaced it before its time. */
   async release() {
     this.#lose();
+    const enough = new AbortController(), timer = setTimeout(() => enough.abort(), Math.min(this.#terms.ttlMs, RELEASE_MS));
+    return this.#remove({ signal: enough.signal }).finally(() => clearTimeout(timer));
+  }
+
+  /** @param {Limits} limits */
+  async #remove(limits) {
     // One more try, since a renewal that is still on its way may fail one.
-    for (let left = this.#mayExist ? TRIES + 1 : 0; left > 0; left--) {
+    for (let left = this.#mayExist ? TRIES + 1 : 0, inDoubt = false; left > 0; left--) {
       try {
-        if (!this.#version) await this.#read();
-        if (this.#version) await this.#item.delete(this.#version);
-        return;
+        if (!this.#version) await this.#read(limits);
+        if (!this.#version) return !inDoubt && this.#leftMs() > 0;
+        await this.#item.delete(this.#version, limits);
+        break;
       } catch (error) {
-        if (!(error instanceof Conflict || isUnknown(error))) return;
+        if (!(error instanceof Conflict || isUnknown(error))) break;
+        inDoubt ||= isUnknown(error);
         this.#version = "";
       }
     }
+    return false;
   }
 }
 
@@ -132,16 +160,21 @@ class Lock {
  * @param {(lock: { fence: bigint, held: boolean, signal: AbortSignal }) => T | Promise<T>} work
  * @returns {Promise<T>} */
 export async function holdLock(item, terms, work) {
-  const lock = new Lock(item, terms);
+  const lock = new Lock(item, terms), { signal } = terms, acquired = lock.acquire();
+  await pause(Infinity, signal, acquired);
+  if (signal?.aborted) {
+    await pause(GRACE_MS, undefined, acquired.finally(() => lock.release()));
+    throw signal.reason;
+  }
   let result, wasHeld;
   try {
-    await lock.acquire();
+    await acquired;
     void lock.guard();
     void lock.keep();
     result = await work({ fence: lock.fence, signal: lock.signal, get held() { return lock.held; } });
     wasHeld = lock.held;
   } finally {
-    await lock.release();
+    if (await lock.release()) wasHeld = false;
   }
   if (!wasHeld) throw lock.signal.reason;
   return result;

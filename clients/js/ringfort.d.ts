@@ -3,7 +3,8 @@
 // These types need neither @types/node nor the DOM's, and use them where a program has them.
 /** A Buffer of Node. */
 export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array & { toString(encoding?: string): string };
-/** An AbortSignal. */
+/** An AbortSignal, such as AbortSignal.timeout(2000). It ends a call with all its tries. A read or a wait then throws the signal's reason.
+ * A write throws a RingfortError, which has the `writeOutcome`, and the reason as its `cause`. */
 export type Signal = typeof globalThis extends { AbortSignal: { prototype: infer S } } ? S : { readonly aborted: boolean; readonly reason: unknown };
 /** A URL. */
 export type Url = { readonly href: string };
@@ -49,6 +50,8 @@ export interface Options {
   /** Default: true. Without stamps, the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy
    * item then learns its outcome even if a replica fails during it. */
   stamps?: boolean;
+  /** Default: true. Without hedging, a call waits for its node until `timeout`, and only then tries another one. */
+  hedging?: boolean;
   /** The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id into their errors and logs. */
   traceparent?: string | (() => string | undefined);
 }
@@ -61,10 +64,13 @@ export interface WriteOptions {
   context?: string;
   /** Write only while the item has this version; "": while there is none. Else Conflict is thrown. */
   ifVersion?: string;
+  /** Write only while there is an item. Else Conflict is thrown. */
+  ifExists?: boolean;
   /** Replicas that must acknowledge. Default: the table's quorum. Such a write is not repeated when its outcome is unknown. */
   w?: number;
   /** All calls with this key are one write, also those of other processes, for `limits.idempotency_window`. */
   idempotencyKey?: string;
+  signal?: Signal;
 }
 
 export interface ListOptions {
@@ -115,7 +121,7 @@ export type PatchOperation =
   | { op: "add" | "replace" | "test" | "init"; path: string; value: unknown }
   | { op: "remove" | "absent"; path: string }
   | { op: "move" | "copy"; path: string; from: string }
-  | { op: "incr"; path: string; value?: number; min?: number; max?: number };
+  | { op: "incr"; path: string; value?: number | bigint; min?: number | bigint; max?: number | bigint };
 
 export interface UpdateOptions {
   /** Default: the client's. */
@@ -124,6 +130,9 @@ export interface UpdateOptions {
   ttl?: number;
   /** Seconds, only for an item that this call makes. Default: the table's. */
   newTtl?: number;
+  /** As for `put`. All calls with it get the result of the first. */
+  idempotencyKey?: string;
+  signal?: Signal;
 }
 
 /** A request has failed. */
@@ -131,8 +140,10 @@ export class RingfortError extends Error {
   /** 0: no node has answered. */
   status: number;
   code: string;
-  /** Of writes. */
-  writeOutcome?: "not_applied" | "unknown";
+  /** Of writes. "applied": an update has taken effect, but its result cannot be returned. */
+  writeOutcome?: "not_applied" | "unknown" | "applied";
+  /** The reason of the signal that has ended a write. */
+  cause?: unknown;
   problem: Record<string, unknown>;
 }
 
@@ -145,14 +156,14 @@ export class Refused extends RingfortError {}
 /** Somebody else has the lock. */
 export class Locked extends RingfortError {}
 
-/** The lock could not be renewed in time, so somebody else may have had it meanwhile. */
+/** The lock could not be renewed in time or was taken away, so somebody else may have had it meanwhile. */
 export class LockLost extends RingfortError {}
 
 /** The item has several values, and so no `value`. */
 export class SiblingsError extends RingfortError {}
 
 export class Client {
-  /** `urls` are nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL, or https://127.0.0.1:7443. */
+  /** `urls` are nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL and $RINGFORT_URLS, or https://127.0.0.1:7443. */
   constructor(urls?: string | Url | (string | Url)[], options?: Options);
   constructor(options: Options);
   /** Ends the connections. Requests that are under way fail, and so does each `watch`. */
@@ -160,25 +171,32 @@ export class Client {
   /** Stores a value, and returns the item with its new version. Where a plugin merges writes, as for a counter, its value is empty: `get` reads it. */
   put(key: Key, value: Value, options?: WriteOptions): Promise<Item>;
   /** null: there is no item. */
-  get(key: Key, options?: { table?: string; consistency?: "eventual" | "strong" }): Promise<Item | null>;
+  get(key: Key, options?: { table?: string; consistency?: "eventual" | "strong"; signal?: Signal }): Promise<Item | null>;
+  /** Stores a value as JSON. A BigInt is written exactly. NaN, and a whole Number that may have been rounded, throw a TypeError. */
+  putJson(key: Key, value: unknown, options?: WriteOptions): Promise<Item>;
+  /** The item's value, parsed as JSON; null if there is no item. A whole number beyond Number.MAX_SAFE_INTEGER throws RF-NUMBER-INEXACT,
+   * or with `bigint` comes as a BigInt. */
+  getJson<T = unknown>(key: Key, options?: { table?: string; consistency?: "eventual" | "strong"; bigint?: boolean; signal?: Signal }): Promise<T | null>;
   /** Deletes the item, if there is one. */
   delete(key: Key, options?: Omit<WriteOptions, "ttl">): Promise<void>;
   /** Replaces the value by change(value), again until nobody else was faster. Without `ttl` the item gets that of the table, not what is left of the old one's.
    * After `tries` (default: 100), with random pauses between them, it throws Conflict. */
-  update(key: Key, change: (value: Bytes | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number; tries?: number }): Promise<Item>;
+  update(key: Key, change: (value: Bytes | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number; tries?: number; signal?: Signal }): Promise<Item>;
   /** Changes the item atomically, and returns its new value; null if it has none. Throws Refused if the patch does not fit the value.
-   * Text and bytes are sent as they are. An update that may have taken effect is not repeated: its error has the writeOutcome "unknown". */
-  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; returns?: "new" | "old" | "none" }): Promise<Bytes | null>;
+   * Text and bytes are sent as they are. All tries of a call take effect once. */
+  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; ifExists?: boolean; returns?: "new" | "old" | "none" }): Promise<Bytes | null>;
   /** Adds to the number at `path` atomically; a missing one counts as 0. Throws Refused if the result would be below `min` or above `max`.
-   * Nodes count with 64 bits, but what this returns is exact only up to Number.MAX_SAFE_INTEGER. */
-  incr(key: Key, by?: number | bigint, options?: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint }): Promise<number>;
+   * Nodes count with 64 bits. A result beyond Number.MAX_SAFE_INTEGER throws RF-NUMBER-INEXACT, with the writeOutcome "applied". */
+  incr(key: Key, by?: number | bigint, options?: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint; bigint?: false }): Promise<number>;
+  /** With `bigint`, the result is a BigInt, and always exact. */
+  incr(key: Key, by: number | bigint, options: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint; bigint: true }): Promise<bigint>;
   /** Gives the item a new time to live in seconds, and keeps its value. false: there is no item. */
-  touch(key: Key, ttl: number, options?: { table?: string }): Promise<boolean>;
+  touch(key: Key, ttl: number, options?: { table?: string; signal?: Signal }): Promise<boolean>;
   /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen.
    * A `signal`, such as AbortSignal.timeout(5000), ends it: it throws the signal's reason. */
   watch(key: Key, options?: { table?: string; signal?: Signal }): AsyncGenerator<Item | null, void>;
   /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown. */
-  batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong"; idempotencyKey?: string }): Promise<(Item | RingfortError)[]>;
+  batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong"; idempotencyKey?: string; signal?: Signal }): Promise<(Item | RingfortError)[]>;
   /** Within one key group, items come in the order of their keys' bytes. Any other listing has no particular order, and fails with `start`, `end` or `reverse`. */
   items(options?: ListOptions): AsyncGenerator<Item, void>;
   /** What `items` finds, and then again whenever that has changed: at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size. */
@@ -187,15 +205,16 @@ export class Client {
    * A cursor holds for ever, also in other processes. */
   page(options?: ListOptions & { cursor?: string }): Promise<{ items: Item[]; cursor?: string }>;
   /** Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay. */
-  deletePrefix(prefix: Key, options?: { table?: string }): Promise<number>;
+  deletePrefix(prefix: Key, options?: { table?: string; signal?: Signal }): Promise<number>;
   /** The last state of every key that changes, at least once. Without a `cursor`, or when the nodes' logs no longer reach back to it, the table is
    * listed first. Once it has begun, it waits out any outage. With `follow: false` it ends with a cursor when all changes so far have come. */
   changes(options?: { table?: string; prefix?: Key; cursor?: string; follow?: boolean; signal?: Signal }): AsyncGenerator<Change, void>;
   /** Holds a lock while `work` runs, and renews it. Throws LockLost afterwards if that has failed. When this process dies, the lock is free again
-   * after `ttl` seconds (default: 30). After `wait` milliseconds without the lock (default: no limit), it throws Locked. `signal` ends the wait. */
+   * after `ttl` seconds (default: 30), or the table's `max_ttl` if that is less.
+   * After `wait` milliseconds without the lock (default: no limit), it throws Locked. `signal` ends the wait. */
   lock<T>(key: Key, work: (lock: Lock) => T | Promise<T>, options?: { table?: string; ttl?: number; wait?: number; signal?: Signal }): Promise<T>;
   /** Makes a table with the settings of a table file, such as { ttl: "30m" }. It needs the role admin. false: there is one already, and it stays as it is. */
-  createTable(name: string, settings?: Record<string, unknown>): Promise<boolean>;
+  createTable(name: string, settings?: Record<string, unknown>, options?: { signal?: Signal }): Promise<boolean>;
   /** Drops a table with all its items, which needs the role admin. false: there is none. */
-  dropTable(name: string): Promise<boolean>;
+  dropTable(name: string, options?: { signal?: Signal }): Promise<boolean>;
 }

@@ -3,10 +3,16 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import https from "node:https";
 import { setImmediate as nextPass } from "node:timers/promises";
+import { answerOf, rankOf, refusesKey } from "./answers.js";
+import { Call } from "./call.js";
+import { Moment } from "./clock.js";
 import { Conflict, RingfortError, SiblingsError, errorOf, printable } from "./errors.js";
 import { Feed } from "./feed.js";
+import { parseJson, refuseInexact, toJson } from "./json.js";
 import { holdLock } from "./lock.js";
+import { Nodes } from "./nodes.js";
 import { pause } from "./pause.js";
+import { Regions } from "./regions.js";
 import { Ring } from "./ring.js";
 import { Stamps, mayFallBack } from "./stamps.js";
 
@@ -14,8 +20,11 @@ export { Conflict, LockLost, Locked, Refused, RingfortError, SiblingsError } fro
 
 const PAGE_MAX = 1000; // items
 const WAIT_S = 30; // for one request of `watch`
-const AVOID_MS = 5000; // for which a node that did not answer is asked last
+const PROBE_TIMEOUT_MS = 1000;
+const PROBE_PREFIX_BYTES = 500;
+const KEYLESS_MS = 60000; // for which updates and conditions get no idempotency key, after a node has refused one
 const RING_MS = 60000; // after which the ring is read again: it says which nodes are alive
+const ONE_REGION_MS = 600000; // the same for a client that does not route, in a cluster of one region
 const CONNECT_MS = 3000; // without any new connection to a node, after which those that are being opened are given up
 const CONNECT_CHECKS = 6; // in that time
 const IDLE_MS = 5000; // Nodes and proxies close idle connections later. A write that crossed their close would have an unknown outcome.
@@ -56,9 +65,11 @@ function toBytes(given) {
 function optionsOf(method, given) {
   const options = given ?? {};
   if (typeof options !== "object" || Array.isArray(options) || ArrayBuffer.isView(options) || options instanceof Date) {
-    const example = { put: "ttl", update: "ttl", patch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", changes: "cursor", lock: "ttl" }[method] ?? "table";
+    const example = { put: "ttl", putJson: "ttl", update: "ttl", patch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", changes: "cursor", lock: "ttl" }[method] ?? "table";
     throw new TypeError(`${method} takes its options as an object, such as { ${example}: … }`);
   }
+  if (options instanceof AbortSignal) throw new TypeError(`${method} takes a signal among its options, as { signal }`);
+  if (isGiven(options.signal) && !options.signal.addEventListener) throw new TypeError("signal is an AbortSignal, such as AbortSignal.timeout(2000)");
   return options;
 }
 
@@ -66,21 +77,13 @@ function optionsOf(method, given) {
  * A condition gets an error: without it, the write would replace what it was meant to spare. */
 const warned = new Set();
 function warnOfOthers(method, others) {
-  const condition = Object.keys(others).find((option) => /^if[_-]?(version|match|none|not|absent)/i.test(option) && others[option] !== undefined);
-  if (condition) throw new TypeError(printable(`${method} has no option "${condition}": put and delete take a condition, as ifVersion`));
+  const condition = Object.keys(others).find((option) => /^if[_-]?(version|match|none|not|absent|exist)/i.test(option) && others[option] !== undefined);
+  if (condition) throw new TypeError(printable(`${method} has no option "${condition}": put and delete take a condition, as ifVersion or ifExists`));
   for (const name of Object.keys(others).map((option) => `${method} has no option "${option}"`)) {
     if (!warned.has(name)) process.emitWarning(printable(name), "RingfortWarning");
     warned.add(name);
   }
 }
-
-function noAnswer({ method, preparesWrite }, why, inDoubt) {
-  const outcome = method !== "GET" && inDoubt ? "unknown" : method !== "GET" || preparesWrite ? "not_applied" : undefined;
-  return new RingfortError(0, { detail: `no node answers: ${why}`, write_outcome: outcome });
-}
-
-/** How much a failure explains: a proxy's page least, and then a node that is out of service. */
-const rankOf = ({ body }) => (!body.code ? 0 : ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT"].includes(body.code) ? 1 : 2);
 
 function itemOf(body, key) {
   const siblings = Array.isArray(body.siblings) ? body.siblings.map((one) => Buffer.from(one.value, "base64")) : [];
@@ -101,12 +104,23 @@ function itemOf(body, key) {
   return siblings.length === 0 ? item : Object.defineProperty(item, "value", { get, enumerable: false });
 }
 
-/** Takes lists apart at commas and white space, and removes closing slashes. */
+/** Takes lists apart at commas and white space, removes closing slashes, and shuffles. */
+function split(urls) {
+  const found = [urls].flat().join().match(/[^,\s]+/g) ?? [];
+  return found.map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url.replace(/\/+$/, ""));
+}
+
+/** A RINGFORT_URLS that lacks RINGFORT_URL is left over from another cluster. */
+function urlsOfEnvironment() {
+  const all = split(variable("URLS")), first = split(variable("URL") ?? all[0] ?? "https://127.0.0.1:7443");
+  return first.every((url) => all.includes(url)) ? [...first, ...all] : first;
+}
+
 function urlList(urls) {
-  const found = [urls ?? variable("URL") ?? "https://127.0.0.1:7443"].flat().join().match(/[^,\s]+/g) ?? [];
+  const found = isGiven(urls) ? split(urls) : urlsOfEnvironment();
   // The text is not quoted: it may be a token in the wrong place.
   if (found.length === 0 || !found.every((url) => /^https:\/\/[^/]/i.test(url))) throw new TypeError("the URLs of nodes look like https://host:7443");
-  return found.map((url) => url.replace(/\/+$/, ""));
+  return [...new Set(found)];
 }
 
 /** A certificate or key is given as its content, or as the path or URL of its file. */
@@ -127,26 +141,25 @@ function idempotencyOf(wanted, own, writes) {
   return !wanted || writes.some(({ w }) => w !== undefined && w !== null) ? {} : { "Idempotency-Key": randomUUID() };
 }
 
-/** Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition. */
-const isOnce = ({ method, headers = {}, isRepeatable }) => method !== "GET" && !isRepeatable && !("Idempotency-Key" in headers);
+/** Between two passes the event loop reads its sockets. */
+const readSockets = () => nextPass().then(() => nextPass());
 
 function operationOf({ op, key, value, table, consistency, ttl, context, w, ...others }) {
   warnOfOthers("an operation of batch", others);
   return { op, ...keyOf(key), value: value === undefined ? value : toBase64(value), table, consistency, ttl: ttlOf(ttl), context, w: numberOf("w", w) };
 }
 
-function conditionOf(version) {
+function conditionOf(version, exists) {
+  if (flagOf(exists) && version !== undefined) throw new TypeError("give ifVersion or ifExists, not both");
+  if (flagOf(exists)) return { "If-Match": "*" };
   if (version === undefined) return undefined; // null, as from `item && item.version`, must not make the write unconditional
   if (version === null) throw new TypeError('ifVersion is a version, or "" for an item that must not exist');
   return version === "" ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
 }
 
-/** For JSON.stringify, which would store NaN as null. */
-const finite = (name, given) => (typeof given === "number" ? numberOf(name, given) : given);
-
 /** JSON.stringify refuses a BigInt, and writes null for NaN. */
 function integerOf(name, given) {
-  if (typeof given !== "bigint" && !Number.isSafeInteger(given)) throw new TypeError(`${name} is a whole number`);
+  if (typeof given !== "bigint" && !Number.isSafeInteger(given)) throw new TypeError(`${name} is a whole number, and from 2^53 on a BigInt`);
   return `"${name === "by" ? "value" : name}":${given}`;
 }
 
@@ -186,13 +199,13 @@ class Agent extends https.Agent {
   #idleSince = new WeakMap();
 
   keepSocketAlive(socket) {
-    this.#idleSince.set(socket, Date.now());
+    this.#idleSince.set(socket, new Moment());
     return super.keepSocketAlive(socket);
   }
 
   /** The next request to a node takes the last connection of its list. */
   dropStale() {
-    const isStale = (socket) => !socket.readable || !socket.writable || Date.now() - this.#idleSince.get(socket) > IDLE_MS;
+    const isStale = (socket) => !socket.readable || !socket.writable || this.#idleSince.get(socket)?.age > IDLE_MS;
     for (const idle of Object.values(this.freeSockets)) {
       for (let i = idle.length - 1; i >= 0 && isStale(idle[i]); i--) idle[i].destroy();
     }
@@ -207,12 +220,16 @@ export class Client {
   #opened = new Map(); // URL -> number of connections so far
   #members = []; // URLs, from the last ring
   #membersDue = 0;
+  #firstRings = new Map(); // table -> the read of its ring, until one has been answered
+  #nodes = new Nodes();
+  #regions = new Regions(async (url) => (await this.#inBackground(url, "/api/v1/ring"))?.body.region);
+  #keylessUntil = 0;
   #traceparent;
 
   constructor(urls, options) {
     if (urls?.constructor === Object) [urls, options] = [undefined, urls];
     const { token, tokenFile, clientCert, clientKey, ca = variable("CA"), table = "default", tries = 5, timeout = 10000, route = false,
-      idempotencyKeys = true, stamps = true, traceparent, ...others } =
+      idempotencyKeys = true, stamps = true, hedging = true, traceparent, ...others } =
       optionsOf("Client", options);
     warnOfOthers("Client", others);
     if (token !== undefined && tokenFile !== undefined) throw new TypeError("give a token or a tokenFile, not both");
@@ -221,14 +238,14 @@ export class Client {
     const given = token !== undefined || tokenFile !== undefined || clientCert !== undefined;
     const cert = pemOf(given ? clientCert : variable("CLIENT_CERT"));
     const key = pemOf(clientKey ?? (given ? undefined : variable("CLIENT_KEY"))) ?? cert;
-    this.urls = urlList(urls).map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url);
+    this.urls = urlList(urls);
     this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
     this.#traceparent = typeof traceparent === "function" ? traceparent : () => traceparent;
     // Without autoSelectFamily, Node 18 tries only the first address of a name. With it, Node gives an address up after 250 ms, too soon for a far region.
     const allAddresses = { autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 500 };
     this.#agent = new Agent({ ...allAddresses, keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
     Object.assign(this, { table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
-      idempotencyKeys: flagOf(idempotencyKeys), stamps: flagOf(stamps), closed: false, rings: new Map(), ringDue: new Map(), avoid: new Map() });
+      idempotencyKeys: flagOf(idempotencyKeys), stamps: flagOf(stamps), hedging: flagOf(hedging), closed: false, rings: new Map(), ringDue: new Map() });
   }
 
   close() {
@@ -249,115 +266,92 @@ export class Client {
     }, Math.min(this.timeout, CONNECT_MS) / CONNECT_CHECKS);
   }
 
-  /** One try. Rejects when no whole answer comes; error.isSent: the node may have got the request. */
-  #once(url, { method, path, params = {}, json, bytes, headers = {}, waitMs = 0, timeout = Infinity, signal }, traceparent) {
-    const query = queryOf(params);
-    const body = bytes ?? (json && Buffer.from(JSON.stringify(json)));
-    const type = body && { "Content-Type": "application/json", "Content-Length": body.length };
-    return new Promise((resolve, reject) => {
-      let connected = false;
-      this.#agent.dropStale();
-      const request = https.request(`${url}${path}?${query}`,
-        { method, signal, agent: this.#agent, headers: { ...this.#headers, ...(traceparent && { traceparent }), ...headers, ...type } });
-      const stop = () => request.destroy(new Error("timeout"));
-      const limit = setTimeout(stop, Math.min(this.timeout, timeout) + waitMs);
-      let connecting;
-      const fail = (error) => {
-        clearTimeout(limit);
-        clearInterval(connecting);
-        reject(Object.assign(error, { isSent: connected }));
-      };
-      request.on("socket", (socket) => {
-        connected = !socket.connecting;
-        if (connected) return;
-        connecting = this.#whenSilent(url, stop);
-        socket.once("secureConnect", () => {
-          connected = true;
-          clearInterval(connecting);
-          this.#opened.set(url, (this.#opened.get(url) ?? 0) + 1);
-        });
-      });
-      request.on("error", fail);
-      request.on("response", (response) => {
-        const parts = [];
-        response.on("data", (part) => parts.push(part));
-        response.on("error", fail);
-        response.on("end", () => {
-          clearTimeout(limit);
-          const { statusCode: status, headers } = response, content = Buffer.concat(parts);
-          const isRaw = method === "PATCH" && (status === 204 || (status === 200 && headers["content-type"] === "application/octet-stream"));
-          resolve({ status, headers, content: isRaw ? content : undefined, body: isRaw ? {} : this.#parse(content.toString(), status) });
-        });
-      });
-      request.end(body);
-    });
-  }
-
-  /** What is no JSON comes from a proxy, which may have passed the request on. */
-  #parse(text, status) {
-    if (status === 304) return {};
+  /** Begins one try. call.js describes the result. */
+  #start(url, asked, traceparent) {
+    const { method, path, params = {}, bytes, headers = {}, waitMs = 0, timeout = Infinity, isBackground } = asked;
+    const type = bytes && { "Content-Type": "application/json", "Content-Length": bytes.length };
+    let request, connecting, tell, hasEnded = false;
+    const end = (result) => {
+      if (hasEnded) return;
+      hasEnded = true;
+      clearTimeout(limit);
+      clearInterval(connecting);
+      if (result.error) request?.destroy();
+      Object.assign(one, result);
+      tell();
+    };
+    const fail = (error) => end({ error: error.message || error.code || error.name }), stop = () => end({ error: "timeout" });
+    const one = { url, began: performance.now(), isSent: false, isAnswering: false, stop, ended: new Promise((resolve) => (tell = resolve)) };
+    const limit = setTimeout(stop, Math.min(this.timeout, timeout) + waitMs).unref(); // the socket keeps the process alive
+    this.#agent.dropStale();
     try {
-      const body = JSON.parse(text);
-      if (body?.constructor === Object) return body;
-    } catch {
-      // as below
+      request = https.request(`${url}${path}?${queryOf(params)}`,
+        { method, agent: this.#agent, headers: { ...this.#headers, ...(traceparent && { traceparent }), ...headers, ...type } });
+    } catch (error) {
+      fail(error);
+      return one;
     }
-    return { detail: text.slice(0, 200) || "an empty answer", retryable: [429, 502, 503, 504].includes(status), write_outcome: "unknown" };
+    // Nothing is written before the handshake is over, so a try that is stopped until then has certainly sent nothing.
+    const send = () => {
+      one.isSent = !hasEnded;
+      if (one.isSent) request.end(bytes);
+    };
+    request.on("socket", (socket) => {
+      if (isBackground) socket.unref();
+      if (!socket.connecting || hasEnded) return send();
+      if (!isBackground) connecting = this.#whenSilent(url, stop);
+      socket.once("secureConnect", () => {
+        clearInterval(connecting);
+        this.#opened.set(url, (this.#opened.get(url) ?? 0) + 1);
+        send();
+      });
+    });
+    request.on("error", fail);
+    request.on("response", (response) => {
+      const parts = [];
+      one.isAnswering = true;
+      response.on("data", (part) => parts.push(part));
+      response.on("error", fail);
+      response.on("end", () => end({ answer: answerOf(asked, response.statusCode, response.headers, Buffer.concat(parts)) }));
+    });
+    return one;
   }
 
-  /** The first URL that has not just failed; else the one whose failure is longest ago. */
-  #target(nodes) {
-    const now = Date.now();
-    const until = (url) => Math.max(this.avoid.get(url) ?? 0, now);
-    return [...nodes, ...this.urls, ...this.#members].reduce((best, url) => (until(url) < until(best) ? url : best));
+  /** A read that no call waits for, and that does not keep the process alive. undefined: there is no answer. */
+  async #inBackground(url, path, params) {
+    if (this.closed) return undefined;
+    const one = this.#start(url, { method: "GET", path, params, timeout: PROBE_TIMEOUT_MS, isBackground: true });
+    await one.ended;
+    return one.answer;
   }
 
-  /** Tries until a node has performed or refused the request. If none does, the result is the best answer of all tries. */
-  async #send(request, nodes = []) {
-    let best, why, inDoubt = false;
-    const traceparent = this.#traceparent();
-    for (let attempt = 1; ; attempt++) {
-      // Between two passes the event loop reads its sockets, and so learns which were closed while the program was busy.
-      await nextPass();
-      await nextPass();
-      request.signal?.throwIfAborted();
-      if (this.closed) throw noAnswer(request, "the client is closed", inDoubt);
-      const url = this.#target(nodes), began = Date.now(), isLast = attempt >= Math.min(this.tries, request.tries ?? Infinity);
-      let answer;
-      try {
-        answer = await this.#once(url, request, traceparent);
-        if (this.#isFinal(request, answer, isLast ? Infinity : Date.now() - began)) return { ...answer, inDoubt };
-        if (answer.status >= 400 && (!best || rankOf(answer) >= rankOf(best))) best = answer;
-        inDoubt ||= answer.body.write_outcome === "unknown";
-      } catch (error) {
-        request.signal?.throwIfAborted();
-        if (error.isSent || !inDoubt) why = error.message || error.code;
-        inDoubt ||= error.isSent;
-      }
-      const rest = this.#rest(url, attempt, answer);
-      if (isLast || (inDoubt && isOnce(request))) break;
-      await pause(rest, request.signal);
-    }
-    if (!best) throw noAnswer(request, why, inDoubt);
-    return { ...best, inDoubt };
+  /** A strong read fails as soon as a node is cut off from its peers, long before its health routes say so. Its key begins like that of the
+   * request, since a role may be limited to prefixes. */
+  async #probe(url, { tables: [table = this.table] = [], key: like = "" }) {
+    const key = `${toBytes(like).subarray(0, PROBE_PREFIX_BYTES)}ringfort-probe`;
+    const answer = await this.#inBackground(url, "/api/v1/item", { key, consistency: "strong", table });
+    return Boolean(answer) && rankOf(answer) !== 0 && (!answer.body.retryable || answer.status === 429);
   }
 
-  #isFinal(request, { status, body }, tookMs) {
-    if (status === 304) return tookMs >= (request.waitMs ?? 0) / 2; // else the node stops, and so it does not wait
-    return status < 400 || !body.retryable;
-  }
-
-  /** How long to wait before the next try. Another node gets it, unless this client has sent too many requests. */
-  #rest(url, attempt, answer) {
-    const rest = Math.random() * 100 * 2 ** Math.min(attempt - 1, 7);
-    if (answer?.status === 429) return rest + Math.min(1000 * (parseInt(answer.headers["retry-after"], 10) || 0), this.timeout);
-    this.avoid.set(url, Date.now() + AVOID_MS);
-    return rest;
+  /** `first` are URLs that are preferred. */
+  #send(given, first = []) {
+    const request = given.json ? { ...given, bytes: Buffer.from(JSON.stringify(given.json)) } : given, traceparent = this.#traceparent();
+    return new Call(request, {
+      nodes: this.#nodes,
+      urls: () => this.#regions.near([...first, ...this.urls, ...this.#members], request.tables ?? []),
+      start: (url) => this.#start(url, request, traceparent),
+      probe: (url) => this.#probe(url, request),
+      hedging: this.hedging,
+      readSockets,
+      isClosed: () => this.closed,
+      tries: Math.min(this.tries, request.tries ?? Infinity),
+      timeout: this.timeout,
+    }).run();
   }
 
   async #checked(answer) {
-    const { status, body, inDoubt } = await answer;
-    if (status >= 400 || "retryable" in body) throw errorOf(status, body, inDoubt);
+    const { status, body, failed } = await answer;
+    if (failed) throw errorOf(status, body, false);
     return body;
   }
 
@@ -371,81 +365,115 @@ export class Client {
   #takeMembers({ nodes, region }) {
     const members = nodes.filter((node) => node.state !== "left" && node.region === region).map((node) => ({ node, order: Math.random() - node.alive }));
     this.#members = members.sort((a, b) => a.order - b.order).map(({ node }) => `https://${node.client}`);
-    this.#membersDue = Date.now() + RING_MS;
+    this.#membersDue = performance.now() + RING_MS;
   }
 
   /** Before a request that any node may get. A client that routes then outlives the nodes of `urls`. */
   async #meetMembers({ method, signal }) {
-    if (!this.route || Date.now() < this.#membersDue) return;
-    this.#membersDue = Date.now() + 1000;
+    if (!this.route || performance.now() < this.#membersDue) return;
+    this.#membersDue = performance.now() + 1000;
     const answer = await this.#send({ method: "GET", path: "/api/v1/ring", preparesWrite: method !== "GET", signal });
-    if (answer.status === 200) this.#takeMembers(await this.#checked(answer));
+    if (!answer.failed) this.#takeMembers(answer.body);
+  }
+
+  async #readRing(table, { method, isOfFeed, signal, timeout }) {
+    const request = { method: "GET", path: "/api/v1/ring", params: { table }, tables: [table], preparesWrite: method !== "GET" && !isOfFeed, signal, timeout };
+    const { failed, body, url } = await this.#send(request);
+    this.#firstRings.delete(table);
+    if (failed || !this.#regions.take(table, url, body)) return;
+    this.ringDue.set(table, performance.now() + (this.route || body.nodes.some(({ region }) => region !== body.region) ? RING_MS : ONE_REGION_MS));
+    if (!this.route) return;
+    this.rings.set(table, new Ring(body));
+    this.#takeMembers(body);
+  }
+
+  /** Before a request about a table. Its ring has the routes, and says whether the client must stay in a region, so all calls wait for the first one. */
+  async #meetTable(table, next) {
+    if (!this.route && this.urls.length === 1) return;
+    if (this.#firstRings.has(table)) await pause(Infinity, next.signal, this.#firstRings.get(table));
+    const isFirst = !this.ringDue.has(table) || this.#firstRings.has(table);
+    if (!isFirst && performance.now() < this.ringDue.get(table)) return;
+    this.ringDue.set(table, performance.now() + 1000);
+    const read = this.#readRing(table, next);
+    if (isFirst) this.#firstRings.set(table, read);
+    await read;
+  }
+
+  /** To any node that may serve the table. */
+  async #ofTable(table, request) {
+    await this.#meetTable(table, request);
+    return this.#send({ ...request, tables: [table] });
   }
 
   /** Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one. */
-  async #ofTables(tables, request, nodes) {
-    const stamp = request.mayStamp && this.stamps && !isOnce(request) && this.#times.next(tables);
-    const began = performance.now();
-    const answer = await this.#send(stamp ? { ...request, headers: { ...request.headers, "Ringfort-Stamp": stamp } } : request, nodes);
+  async #stamped(tables, request, nodes) {
+    const stamp = request.mayStamp && this.stamps && "Idempotency-Key" in request.headers && this.#times.next(tables);
+    const began = new Moment();
+    const answer = await this.#send({ ...request, tables, headers: stamp ? { ...request.headers, "Ringfort-Stamp": stamp } : request.headers }, nodes);
     const time = answer.headers["ringfort-time"];
-    if (time || answer.status < 300 || /^RF-STAMP-/.test(answer.body.code)) this.#times.note(tables, time, performance.now() - began);
+    if (time || answer.status < 300 || /^RF-STAMP-/.test(answer.body.code)) this.#times.note(tables, time, began.age);
     return answer;
   }
 
   /** To a node that has the key, when the client routes. */
   async #ofKey(table, key, request) {
     const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
-    if (this.route && Date.now() >= (this.ringDue.get(table) ?? 0)) {
-      this.ringDue.set(table, Date.now() + 1000);
-      const ring = { method: "GET", path: "/api/v1/ring", params: { table }, preparesWrite: request.method !== "GET", signal: request.signal,
-        timeout: request.timeout };
-      const answer = await this.#send(ring, urlsOf(this.#nodesOf(table, key))); // the nodes of `urls` may be gone
-      if (answer.status === 200) {
-        this.rings.set(table, new Ring(await this.#checked(answer)));
-        this.ringDue.set(table, Date.now() + RING_MS);
-        this.#takeMembers(answer.body);
-      }
-    }
+    await this.#meetTable(table, request);
     const nodes = this.#nodesOf(table, key, request.method === "PATCH"); // updates at one node share their writes
-    const answer = await this.#ofTables([table], request, urlsOf(nodes));
+    const answer = await this.#stamped([table], { ...request, key }, urlsOf(nodes));
     const names = answer.headers["ringfort-replicas"]?.split(",") ?? [];
     const moved = nodes.length !== 0 && !names.every((name) => nodes.some((node) => node.name === name)); // others have the key now
-    if (moved) this.ringDue.set(table, Math.min(this.ringDue.get(table), Date.now() + 1000));
+    if (moved) this.ringDue.set(table, Math.min(this.ringDue.get(table), performance.now() + 1000));
     return answer;
   }
 
-  async #write(method, table, key, members, condition, ownKey, timeout) {
-    const headers = { ...condition, ...idempotencyOf(this.idempotencyKeys && !condition, ownKey, [members]) };
-    const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers, timeout };
+  /** Sends an update or a conditional write, with an idempotency key if the cluster takes one for these. */
+  async #agreed(table, key, request, ownKey) {
+    const idempotency = idempotencyOf(this.idempotencyKeys && performance.now() >= this.#keylessUntil, ownKey, [request.json ?? {}]);
+    const send = (more) => this.#ofKey(table, key, { ...request, isAgreed: true, headers: { ...request.headers, ...more } });
+    const answer = await send(idempotency);
+    if (!refusesKey(answer) || answer.inDoubt || isGiven(ownKey) || !("Idempotency-Key" in idempotency)) return answer;
+    let again;
+    try {
+      return (again = await send({}));
+    } finally {
+      if (!again || !refusesKey(again)) this.#keylessUntil = performance.now() + KEYLESS_MS; // a table that takes no conditions has the same words
+    }
+  }
+
+  /** `limits` may have a `signal`, and a `timeout` for each try. */
+  async #write(method, table, key, members, condition, ownKey, limits) {
+    const headers = condition ?? idempotencyOf(this.idempotencyKeys, ownKey, [members]);
+    const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers, ...limits };
+    if (condition) return this.#checked(this.#agreed(table, key, request, ownKey));
     const answer = await this.#ofKey(table, key, { ...request, mayStamp: !isGiven(ownKey) });
     return this.#checked(mayFallBack(answer.body, answer.inDoubt) ? this.#ofKey(table, key, request) : answer);
   }
 
-  async #get(table, key, consistency, timeout) {
-    const answer = await this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params: { ...keyOf(key), table, consistency }, timeout });
+  async #get(table, key, consistency, limits) {
+    const answer = await this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params: { ...keyOf(key), table, consistency }, ...limits });
     return answer.body.code === "RF-ITEM-NOT-FOUND" ? null : itemOf(await this.#checked(answer), key);
   }
 
-  async #patch(table, key, bytes, params, headers) {
-    const request = { method: "PATCH", path: "/api/v1/item", params: { ...keyOf(key), table, ...params }, bytes, headers };
-    const { status, body, content, inDoubt } = await this.#ofKey(table, key, request);
-    if (!content) throw errorOf(status, body, inDoubt);
-    return status === 204 ? null : content;
+  async #patch(table, key, params, more, ownKey) {
+    const answer = await this.#agreed(table, key, { method: "PATCH", path: "/api/v1/item", params: { ...keyOf(key), table, ...params }, ...more }, ownKey);
+    await this.#checked(answer);
+    return answer.status === 204 ? null : answer.content;
   }
 
   /** `keys` are those of `list`, as the caller gave them. */
-  async #batch(table, list, keys, consistency, ownKey) {
+  async #batch(table, list, keys, consistency, ownKey, signal) {
     const tables = list.map((one) => one.table ?? table);
     // A batch has one stamp, which cannot order two operations on one item.
     const mayStamp = !isGiven(ownKey) && new Set(keys.map((key, i) => `${toBase64(key)} ${tables[i]}`)).size === list.length;
     const headers = idempotencyOf(this.idempotencyKeys, ownKey, list);
-    const json = { operations: list, table, consistency };
-    await this.#meetMembers({ method: "POST" });
-    const answer = await this.#ofTables([...new Set(tables)], { method: "POST", path: "/api/v1/batch", json, headers, mayStamp });
+    const request = { method: "POST", path: "/api/v1/batch", json: { operations: list, table, consistency }, headers, mayStamp, signal, key: keys[0] };
+    for (const one of new Set(tables)) await this.#meetTable(one, request);
+    const answer = await this.#stamped([...new Set(tables)], request);
     const { results } = await this.#checked(answer);
     const isPassed = (_, i) => mayStamp && mayFallBack(results[i].body, answer.inDoubt);
     const passed = list.filter(isPassed);
-    const again = passed.length === 0 ? [] : await this.#batch(table, passed, keys.filter(isPassed), undefined, headers["Idempotency-Key"])
+    const again = passed.length === 0 ? [] : await this.#batch(table, passed, keys.filter(isPassed), undefined, headers["Idempotency-Key"], signal)
       .catch((error) => passed.map(() => error)); // the other operations have their results
     return results.map(({ status, body }, i) =>
       (status < 400 ? itemOf({ ...list[i], ...body }, keys[i]) : isPassed(body, i) ? again.shift() : errorOf(status, body, answer.inDoubt)));
@@ -454,24 +482,22 @@ export class Client {
   async #list(table, params, signal, waitMs) {
     const request = { method: "GET", path: `/api/v1/tables/${encodeURIComponent(table)}/items`, params, signal, waitMs };
     const lowest = [params.prefix, params.start].filter(isGiven).sort(Buffer.compare).pop(); // lies in the group, if the listing has one
-    if (lowest?.length) return this.#ofKey(table, lowest, request);
-    await this.#meetMembers(request);
-    return this.#send(request);
+    return lowest?.length ? this.#ofKey(table, lowest, request) : this.#ofTable(table, request);
   }
 
-  /** Waits for another version than `after`. The status is 304 when nothing has changed. */
-  #next(table, key, after, signal, waitMs = WAIT_S * 1000) {
-    const params = { ...keyOf(key), table, wait: `${Math.ceil(waitMs)}ms`, after };
-    return this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params, waitMs, signal });
+  /** Waits for another version than `after`; without that, it is a plain read. The status is 304 when nothing has changed. */
+  #next(table, key, after, signal) {
+    const params = { ...keyOf(key), table, consistency: "strong", wait: `${WAIT_S}s`, after };
+    return this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params, waitMs: after ? WAIT_S * 1000 : 0, signal });
   }
 
   /** What a batch has failed to delete gets a request of its own, with all its tries. */
-  async #deleteKeys(table, keys) {
-    const results = await this.batch(keys.map((key) => ({ op: "delete", key })), { table }).catch((error) => {
-      if (error.status !== 413) throw error;
+  async #deleteKeys(table, keys, signal) {
+    const results = await this.batch(keys.map((key) => ({ op: "delete", key })), { table, signal }).catch((error) => {
+      if (error?.status !== 413) throw error;
       return keys.map(() => error);
     });
-    for (const key of keys.filter((_, i) => results[i] instanceof Error)) await this.delete(key, { table });
+    for (const key of keys.filter((_, i) => results[i] instanceof Error)) await this.delete(key, { table, signal });
   }
 
   /** false: the error has the code `otherwise`, and no try of this call has caused that. */
@@ -484,64 +510,76 @@ export class Client {
   // ---- Methods
 
   async put(key, value, options) {
-    const { table, ttl, context, ifVersion, w, idempotencyKey, ...others } = optionsOf("put", options);
+    const { table, ttl, context, ifVersion, ifExists, w, idempotencyKey, signal, ...others } = optionsOf("put", options);
     warnOfOthers("put", others);
     const members = { value: toBase64(value), ttl: ttlOf(ttl), context, w: numberOf("w", w) };
-    const written = await this.#write("POST", table ?? this.table, key, members, conditionOf(ifVersion), idempotencyKey);
+    const written = await this.#write("POST", table ?? this.table, key, members, conditionOf(ifVersion, ifExists), idempotencyKey, { signal });
     return { ...itemOf(written, key), value: toBytes(written.merged ? "" : value) };
   }
 
   async get(key, options) {
-    const { table, consistency, ...others } = optionsOf("get", options);
+    const { table, consistency, signal, ...others } = optionsOf("get", options);
     warnOfOthers("get", others);
-    return this.#get(table ?? this.table, key, consistency);
+    return this.#get(table ?? this.table, key, consistency, { signal });
+  }
+
+  async putJson(key, value, options) {
+    return this.put(key, toJson(value), optionsOf("putJson", options));
+  }
+
+  async getJson(key, options) {
+    const { bigint, ...others } = optionsOf("getJson", options);
+    const item = await this.get(key, others);
+    return item && parseJson(new TextDecoder("utf-8", { fatal: true }).decode(item.value), flagOf(bigint) ? BigInt : refuseInexact);
   }
 
   async delete(key, options) {
-    const { table, context, ifVersion, w, idempotencyKey, ...others } = optionsOf("delete", options);
+    const { table, context, ifVersion, ifExists, w, idempotencyKey, signal, ...others } = optionsOf("delete", options);
     warnOfOthers("delete", others);
-    await this.#write("DELETE", table ?? this.table, key, { context, w: numberOf("w", w) }, conditionOf(ifVersion), idempotencyKey);
+    await this.#write("DELETE", table ?? this.table, key, { context, w: numberOf("w", w) }, conditionOf(ifVersion, ifExists), idempotencyKey, { signal });
   }
 
   async update(key, change, options) {
-    const { table, ttl, tries = 100, ...others } = optionsOf("update", options);
+    const { table, ttl, tries = 100, signal, ...others } = optionsOf("update", options);
     warnOfOthers("update", others);
     if (!(tries >= 1)) throw new TypeError("tries is a whole number from 1 on");
     for (let attempt = 1; ; attempt++) {
-      const old = await this.get(key, { table, consistency: "strong" });
+      const old = await this.get(key, { table, consistency: "strong", signal });
       const value = await change(old && old.value);
       try {
-        return await this.put(key, value, { table, ttl, ifVersion: old ? old.version : "" });
+        return await this.put(key, value, { table, ttl, ifVersion: old ? old.version : "", signal });
       } catch (error) {
         if (!(error instanceof Conflict) || attempt >= tries) throw error;
       }
-      await pause(Math.random() * Math.min(UPDATE_PAUSE_MS[0] * 2 ** (attempt - 1), UPDATE_PAUSE_MS[1]));
+      await pause(Math.random() * Math.min(UPDATE_PAUSE_MS[0] * 2 ** (attempt - 1), UPDATE_PAUSE_MS[1]), signal);
     }
   }
 
   async patch(key, patch, options) {
-    const { table, ttl, newTtl, ifVersion, returns, ...others } = optionsOf("patch", options);
+    const { table, ttl, newTtl, ifVersion, ifExists, returns, idempotencyKey, signal, ...others } = optionsOf("patch", options);
     warnOfOthers("patch", others);
-    const bytes = toBytes(Array.isArray(patch) || patch?.constructor === Object ? JSON.stringify(patch, finite) : patch);
+    const bytes = toBytes(Array.isArray(patch) || patch?.constructor === Object ? toJson(patch) : patch);
     if (bytes.length === 0) throw new TypeError("the patch is empty; touch() changes only the expiry");
-    return this.#patch(table ?? this.table, key, bytes, { ttl: ttlOf(ttl), new_ttl: ttlOf(newTtl), return: returns }, conditionOf(ifVersion));
+    const params = { ttl: ttlOf(ttl), new_ttl: ttlOf(newTtl), return: returns };
+    return this.#patch(table ?? this.table, key, params, { bytes, headers: conditionOf(ifVersion, ifExists), signal }, idempotencyKey);
   }
 
   async incr(key, by = 1, options = undefined) {
-    const { table, path = "", min, max, ttl, newTtl, ...others } = optionsOf("incr", options);
+    const { table, path = "", min, max, bigint, ttl, newTtl, idempotencyKey, signal, ...others } = optionsOf("incr", options);
     // A mistyped bound would oversell.
     if (Object.keys(others).length !== 0) throw new TypeError(printable(`incr has no option "${Object.keys(others)[0]}"`));
     const numbers = Object.entries({ by, min, max }).filter(([, given]) => given !== undefined).map(([name, given]) => integerOf(name, given));
-    const value = await this.patch(key, `[{"op":"incr","path":${JSON.stringify(path)},${numbers.join()}}]`, { table, ttl, newTtl });
-    return memberOf(JSON.parse(value), path);
+    const value = await this.patch(key, `[{"op":"incr","path":${JSON.stringify(path)},${numbers.join()}}]`, { table, ttl, newTtl, idempotencyKey, signal });
+    const number = memberOf(parseJson(String(value), BigInt), path);
+    return flagOf(bigint) ? BigInt(number) : typeof number === "bigint" ? refuseInexact(number, "applied") : number;
   }
 
   async touch(key, ttl, options) {
-    const { table, ...others } = optionsOf("touch", options);
+    const { table, signal, ...others } = optionsOf("touch", options);
     warnOfOthers("touch", others);
     if (ttl?.constructor === Object) throw new TypeError("touch takes the ttl as its second argument, in seconds");
     try {
-      await this.#patch(table ?? this.table, key, Buffer.alloc(0), { ttl: ttlOf(ttl) });
+      await this.#patch(table ?? this.table, key, { ttl: ttlOf(ttl) }, { bytes: Buffer.alloc(0), isRepeatable: true, signal });
       return true;
     } catch (error) {
       if (error.code === "RF-ITEM-NOT-FOUND") return false;
@@ -554,7 +592,7 @@ export class Client {
     warnOfOthers("watch", others);
     for (let after; ; ) {
       const answer = await this.#next(table ?? this.table, key, after, signal);
-      if (answer.status === 304) continue;
+      if (answer.status === 304 && !answer.failed) continue;
       const gone = answer.body.code === "RF-ITEM-NOT-FOUND";
       const item = gone ? null : itemOf(await this.#checked(answer), key);
       after = gone ? "none" : answer.headers.etag;
@@ -563,9 +601,9 @@ export class Client {
   }
 
   async batch(operations, options) {
-    const { table, consistency, idempotencyKey, ...others } = optionsOf("batch", options);
+    const { table, consistency, idempotencyKey, signal, ...others } = optionsOf("batch", options);
     warnOfOthers("batch", others);
-    return this.#batch(table ?? this.table, operations.map(operationOf), operations.map(({ key }) => key), consistency, idempotencyKey);
+    return this.#batch(table ?? this.table, operations.map(operationOf), operations.map(({ key }) => key), consistency, idempotencyKey, signal);
   }
 
   async *items(options) {
@@ -583,8 +621,8 @@ export class Client {
     const { table, limit, params, signal, needsOrder } = listingOf("watchItems", options);
     const first = limit === Infinity ? undefined : limit;
     for (let after; ; ) {
-      const answer = await this.#list(table ?? this.table, { ...params, limit: first, wait: `${WAIT_S}s`, after }, signal, WAIT_S * 1000);
-      if (answer.status === 304) continue;
+      const answer = await this.#list(table ?? this.table, { ...params, limit: first, wait: `${WAIT_S}s`, after }, signal, after ? WAIT_S * 1000 : 0);
+      if (answer.status === 304 && !answer.failed) continue;
       const page = await this.#checked(answer);
       after = page.version;
       yield itemsOf(page, needsOrder || isGiven(first));
@@ -600,14 +638,14 @@ export class Client {
   }
 
   async deletePrefix(prefix, options) {
-    const { table, ...others } = optionsOf("deletePrefix", options);
+    const { table, signal, ...others } = optionsOf("deletePrefix", options);
     warnOfOthers("deletePrefix", others);
     if (toBytes(prefix).length === 0) throw new TypeError("the prefix is empty, which would delete all items; dropTable() does that");
     let count = 0, cursor;
     do {
-      const page = await this.page({ table, prefix, limit: PAGE_MAX, cursor });
+      const page = await this.page({ table, prefix, limit: PAGE_MAX, cursor, signal });
       const keys = page.items.map(({ key }) => key);
-      for (let at = 0; at < keys.length; at += DELETES_MAX) await this.#deleteKeys(table, keys.slice(at, at + DELETES_MAX));
+      for (let at = 0; at < keys.length; at += DELETES_MAX) await this.#deleteKeys(table, keys.slice(at, at + DELETES_MAX), signal);
       count += keys.length;
       cursor = page.cursor;
     } while (cursor);
@@ -619,7 +657,7 @@ export class Client {
     warnOfOthers("changes", others);
     const bytes = toBytes(wellFormed(prefix ?? ""));
     const cluster = {
-      send: (request) => this.#checked(this.#send({ ...request, signal })),
+      send: (request) => this.#checked(this.#ofTable(table ?? this.table, { ...request, key: bytes, isOfFeed: true, signal })),
       takeRing: (ring) => this.route && this.#takeMembers(ring),
       isClosed: () => this.closed,
       itemOf,
@@ -634,21 +672,25 @@ export class Client {
     if (!(ttlOf(ttl) >= 2)) throw new TypeError("the ttl of a lock is at least 2 seconds");
     if (!(wait >= 0)) throw new TypeError("wait is a number of milliseconds");
     const item = {
-      get: (timeout) => this.#get(table ?? this.table, key, "strong", timeout),
-      put: (value, ifVersion, timeout) =>
-        this.#write("POST", table ?? this.table, key, { value: toBase64(value), ttl: ttlOf(ttl) }, conditionOf(ifVersion), undefined, timeout),
-      delete: (ifVersion) => this.delete(key, { table, ifVersion }),
-      wait: (version, ms) => this.#next(table ?? this.table, key, version, signal, Math.min(ms, WAIT_S * 1000)),
+      get: (limits) => this.#get(table ?? this.table, key, "strong", limits),
+      put: (value, ifVersion, limits) =>
+        this.#write("POST", table ?? this.table, key, { value: toBase64(value), ttl: ttlOf(ttl) }, conditionOf(ifVersion), undefined, limits),
+      delete: (ifVersion, limits) => this.#write("DELETE", table ?? this.table, key, {}, conditionOf(ifVersion), undefined, limits),
+      wait: (version, enough) => this.#next(table ?? this.table, key, version, enough),
     };
     return holdLock(item, { name: String(key), token: randomUUID(), ttlMs: ttlOf(ttl) * 1000, waitMs: Number(wait), signal }, work);
   }
 
-  async createTable(name, settings) {
+  async createTable(name, settings, options) {
+    const { signal, ...others } = optionsOf("createTable", options);
+    warnOfOthers("createTable", others);
     const json = { version: 1, table: name, ...optionsOf("createTable", settings) }; // JSON is YAML
-    return this.#changeTable(name, { method: "PUT", json, headers: { "If-None-Match": "*" } }, "RF-PRECONDITION-FAILED");
+    return this.#changeTable(name, { method: "PUT", json, headers: { "If-None-Match": "*" }, signal }, "RF-PRECONDITION-FAILED");
   }
 
-  async dropTable(name) {
-    return this.#changeTable(name, { method: "DELETE" }, "RF-TABLE-NOT-FOUND");
+  async dropTable(name, options) {
+    const { signal, ...others } = optionsOf("dropTable", options);
+    warnOfOthers("dropTable", others);
+    return this.#changeTable(name, { method: "DELETE", signal }, "RF-TABLE-NOT-FOUND");
   }
 }

@@ -16,50 +16,59 @@ function lineOf({ kind, key, item, cursor, time }) {
   return { ...named(key), value: item.value.toString("base64"), version: item.version };
 }
 
-async function collect(iterator, map) {
-  const all = [];
+/** The end of `timeout` is no error. */
+async function collect(iterate, { timeout, ...given }, map) {
+  const all = [], signal = given.signal ?? (timeout && AbortSignal.timeout(timeout * 1000));
   try {
-    for await (const one of iterator) all.push(map(one));
+    for await (const one of iterate({ ...given, signal })) all.push(map(one));
   } catch (error) {
-    if (error.name !== "TimeoutError") throw error;
+    if (given.signal || error.name !== "TimeoutError") throw error;
   }
   return all;
 }
 
 const calls = {
-  put: async ({ key, value, if_version: ifVersion, w }) => textOf(await store.put(key, value, { ifVersion, w })),
-  get: async ({ key }) => textOf(await store.get(key, { consistency: "strong" })),
-  delete: ({ key }) => store.delete(key),
+  put: async ({ key, value, if_version: ifVersion, if_exists: ifExists, w, ttl, signal }) => textOf(await store.put(key, value, { ifVersion, ifExists, w, ttl, signal })),
+  get: async ({ key, signal }) => textOf(await store.get(key, { consistency: "strong", signal })),
+  put_json: async ({ key, value, signal }) => void await store.putJson(key, value, { signal }),
+  get_json: ({ key, signal }) => store.getJson(key, { consistency: "strong", signal }),
+  delete: ({ key, if_version: ifVersion, if_exists: ifExists, signal }) => store.delete(key, { ifVersion, ifExists, signal }),
   incr: ({ key, by, ...others }) => store.incr(key, by, others),
-  touch: ({ key, ttl }) => store.touch(key, ttl),
-  append: async ({ key, value, tries }) => textOf(await store.update(key, (old) => `${old ?? ""}${value}`, { tries })),
-  batch: async ({ key, value }) => (await store.batch([{ op: "put", key, value }, { op: "get", key: "none" }])).map((one) => one.code ?? ""),
-  items: (given) => collect(store.items(given), ({ key }) => key),
-  watch: ({ key, timeout }) => collect(store.watch(key, { signal: AbortSignal.timeout(timeout * 1000) }), textOf),
-  watch_items: ({ prefix, timeout }) => collect(store.watchItems({ prefix, signal: AbortSignal.timeout(timeout * 1000) }), (items) => items.length),
-  delete_prefix: ({ prefix }) => store.deletePrefix(prefix),
-  create_table: ({ name, settings }) => store.createTable(name, settings),
-  drop_table: ({ name }) => store.dropTable(name),
+  touch: ({ key, ttl, signal }) => store.touch(key, ttl, { signal }),
+  append: async ({ key, value, tries, signal }) => textOf(await store.update(key, (old) => `${old ?? ""}${value}`, { tries, signal })),
+  batch: async ({ key, value, signal }) => (await store.batch([{ op: "put", key, value }, { op: "get", key: "none" }], { signal })).map((one) => one.code ?? ""),
+  items: (given) => collect((options) => store.items(options), given, ({ key }) => key),
+  watch: ({ key, ...given }) => collect((options) => store.watch(key, options), given, textOf),
+  watch_items: (given) => collect((options) => store.watchItems(options), given, (items) => items.length),
+  delete_prefix: ({ prefix, signal }) => store.deletePrefix(prefix, { signal }),
+  create_table: ({ name, settings, signal }) => store.createTable(name, settings, { signal }),
+  drop_table: ({ name, signal }) => store.dropTable(name, { signal }),
+  async together({ each, n, ...given }) {
+    const results = await Promise.allSettled(Array.from({ length: n }, () => calls[each](given)));
+    return results.map(({ value, reason }) => reason?.code ?? value);
+  },
   async page(given) {
     const { items, cursor = "" } = await store.page(given);
     return { keys: items.map(({ key }) => key), cursor };
   },
-  async changes({ cursor, prefix, once }) {
-    for await (const change of store.changes({ cursor, prefix, follow: !once })) show(lineOf(change));
+  async changes({ cursor, prefix, once, signal }) {
+    for await (const change of store.changes({ cursor, prefix, follow: !once, signal })) show(lineOf(change));
   },
-  lock: ({ key, ttl, wait }) => store.lock(key, async ({ fence }) => {
+  lock: ({ key, ttl, wait, signal }) => store.lock(key, async ({ fence }) => {
     show({ fence: String(fence) });
     await input.next();
-  }, { ttl, wait: wait && wait * 1000 }),
+  }, { ttl, wait: wait && wait * 1000, signal }),
 };
 
 for (let line; !(line = await input.next()).done; ) {
-  const { call, ...given } = JSON.parse(line.value);
+  const { call, deadline, ...given } = JSON.parse(line.value);
+  const signal = typeof deadline === "number" ? AbortSignal.timeout(Math.ceil(deadline * 1000)) : undefined;
   try {
-    show({ result: await calls[call](given) ?? null });
+    show({ result: await calls[call]({ ...given, signal }) ?? null });
   } catch (error) {
-    if (!(error instanceof RingfortError || error instanceof TypeError)) throw error;
-    show({ error: error.code ?? "usage", outcome: error.writeOutcome ?? "", text: error.message });
+    const isLate = signal?.aborted && [error, error.cause].includes(signal.reason);
+    if (!(isLate || error instanceof RingfortError || error instanceof TypeError || error instanceof SyntaxError)) throw error;
+    show({ error: isLate ? "deadline" : error.code ?? "usage", outcome: error.writeOutcome ?? "", text: error.message });
   }
 }
 store.close();

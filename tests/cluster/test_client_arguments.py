@@ -154,7 +154,7 @@ def test_the_best_answer_of_all_tries(site, tmp_path, later, outcome):
         urls = [*urls, "https://127.0.0.1:1"]
         with ringfort.Client(**options(site, urls=urls, tries=3)) as store, pytest.raises(ringfort.Error) as failed:
             store.put("k", "v")
-        in_js = run_js(site, f"store.urls = {urls}; await store.put('k', 'v').catch((error) => show(error.code, error.writeOutcome));", tries=3)
+        in_js = run_js(site, f"store.urls = {urls}; await store.put('k', 'v').catch((error) => show(error.code, error.writeOutcome));", tries=3, hedging=False)
     assert [failed.value.code, failed.value.write_outcome] == in_js == ["RF-QUORUM-UNAVAILABLE", outcome]
 
 
@@ -201,7 +201,7 @@ def test_js_keeps_the_connections_of_many_calls(site, tmp_path):
     assert run_js_with_server(site, tmp_path, """
         const asked = [];
         door.on("connection", (socket) => server.emit("connection", socket));
-        server.on("request", (_, response) => asked.push(response) === 270 && asked.splice(0).forEach((one) => one.end("{}")));
+        server.on("request", (_, response) => asked.push(response) === 270 && asked.splice(0).forEach((one) => one.end('{"version":"1"}')));
         for (let burst = 0; burst < 2; burst++) {
           await Promise.all(Array.from({ length: 270 }, () => client.get("k")));
           show(waiting.splice(0).length);
@@ -211,7 +211,7 @@ def test_js_keeps_the_connections_of_many_calls(site, tmp_path):
 def test_js_waits_for_handshakes_while_others_complete(site, tmp_path):
     """The server takes four checks for each handshake of a burst, and then falls silent. Six checks without a handshake end a wait."""
     assert run_js_with_server(site, tmp_path, """
-        server.on("request", (_, response) => response.end("{}"));
+        server.on("request", (_, response) => response.end('{"version":"1"}'));
         for (let i = 0; i < 6; i++) client.get("k").then(() => "answered", (error) => error.message).then(show);
         await all(waiting, 6);
         for (let i = 1; i <= 5; i++) {

@@ -155,7 +155,7 @@ def test_with_routes_all_calls_outlive_the_first_node():
     with Cluster(5) as cluster, contextlib.ExitStack() as stack:
         keys = ["k" * length for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]
         drivers = [(stack.enter_context(Driver(name, cluster, urls=[cluster.nodes[0].url], route=True)), first) for name in CLIENTS for first in calls[:3]]
-        with Proxy(cluster) as proxy, Driver("go", cluster, urls=[proxy.url], route=True) as store:
+        with Proxy(cluster) as proxy, Driver("go", cluster, urls=[proxy.url], route=True, hedging=False) as store:
             for key in keys:
                 assert store("put", key=key, value="v", w=3) == "v"
             before = sum(node.metric("ringfort_replica_operations_total") for node in cluster.nodes)

@@ -124,7 +124,7 @@ def test_one_request_and_no_page_without_order(site, tmp_path):
             with pytest.raises(ringfort.Error, match="not in order"):
                 next(client.items(**latest))
         keys, message = run_js(site, KEYS_JS + f"""const other = new Client({urls}, options), latest = {json.dumps(latest)};
-            show(await keys(latest, other), await why(keys(latest, other))); other.close();""")
+            show(await keys(latest, other), await why(keys(latest, other))); other.close();""", hedging=False)
         assert keys == ANN[:20] and "not in order" in message and len(asked) == 4
 
 
@@ -147,7 +147,7 @@ def test_routes(site, store, monkeypatch):
         https.request = (url, ...rest) => {{ host = new URL(url).host; return request(url, ...rest); }};
         for (const prefix of {json.dumps(prefixes)}) {{ await keys({{ prefix }}); show(host); }}
         show({json.dumps(keys)}.map((key) => store.rings.get("odd").nodes(Buffer.from(key)).map((one) => one.client).sort()));""",
-                           table="odd", route=True)
+                           table="odd", route=True, hedging=False)
     assert found == replicas and all(host in nodes for host, nodes in zip(hosts, replicas[:len(prefixes)], strict=True))
 
 

@@ -79,7 +79,7 @@ def test_answers(shared, tmp_path):
             const seen = site.watch("a");
             show((await seen.next()).value.version, (await seen.next()).value.version);
             site.close();
-        """) == ["1", 200, "unknown", "1", "1", "2"]
+        """, hedging=False) == ["1", 200, "unknown", "1", "1", "2"]
         check_asked(asked)
 
 
@@ -91,7 +91,7 @@ def test_the_outcome_of_all_tries(shared, tmp_path):
             for (let i = 0; i < 3; i++) await site.put("a", "1").catch((error) => show(error.writeOutcome));
             show((await site.batch([{{ op: "put", key: "a", value: "1" }}]))[0].writeOutcome);
             site.close();
-        """) == OUTCOMES
+        """, hedging=False) == OUTCOMES
 
 
 def test_close(shared):
@@ -139,7 +139,7 @@ def test_routes():
         for key in keys:
             assert big.nodes[0].put(key, key, w=3).status_code == 201
         before = asked()
-        assert run(big, read, route=True) == keys
+        assert run(big, read, route=True, hedging=False) == keys
         assert asked() == before
         assert run(big, read) == keys
         assert asked() > before, "without it they do"
@@ -168,7 +168,7 @@ def test_a_dead_node(cluster):
 def test_writes_without_keys(shared):
     """With idempotencyKeys off, writes carry no key. Method: a stand-in for https.request notes which requests have one."""
     code = """const https = (await import("node:https")).default, request = https.request;
-https.request = (url, given) => (show("Idempotency-Key" in given.headers), request(url, given));
+https.request = (url, given) => (given.method === "GET" || show("Idempotency-Key" in given.headers), request(url, given));
 await store.put("plain", "1"); await store.delete("plain"); await store.batch([{ op: "put", key: "plain", value: "2" }]);"""
-    assert run(shared, code) == [True] * 3
-    assert run(shared, code, idempotencyKeys=False) == [False] * 3
+    assert run(shared, code, hedging=False) == [True] * 3
+    assert run(shared, code, hedging=False, idempotencyKeys=False) == [False] * 3

@@ -212,7 +212,7 @@ def test_routing_clients_meet_at_one_node(four):
     before = [node.metric("ringfort_updates_total") for node in four.nodes]
     with ringfort.Client(**options(four, route=True)) as store:
         assert [store.incr("routed") for _ in range(10)] == list(range(1, 11))
-    assert run(four, 'for (let i = 0; i < 9; i++) await store.incr("routed"); show(await store.incr("routed"));', route=True) == [20]
+    assert run(four, 'for (let i = 0; i < 9; i++) await store.incr("routed"); show(await store.incr("routed"));', route=True, hedging=False) == [20]
     assert sorted(node.metric("ringfort_updates_total") - was for node, was in zip(four.nodes, before, strict=True)) == [0, 0, 0, 20]
 
 
@@ -229,7 +229,7 @@ def test_clients_repeat_only_what_was_not_applied(four, tmp_path):
         assert len(asked) == 4
         assert run(four, f"""const other = new Client({json.dumps(urls)}, options);
             for (let i = 0; i < 3; i++) await other.incr("k").catch((error) => show(error.writeOutcome));
-            other.close();""") == ["unknown"] * 3
+            other.close();""", idempotencyKeys=False, hedging=False) == ["unknown"] * 3
         assert len(asked) == 8 and not any(key for _, _, key in asked)
 
 

@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"strconv"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -18,15 +19,18 @@ import (
 type object = map[string]any
 
 type call struct {
-	Call, Key, Value, Name, Prefix, Cursor, Path string
-	IfVersion                                    *string `json:"if_version"`
-	By                                           int64
-	Min                                          *int64
-	W, Tries, Limit                              int
-	TTL, Timeout                                 float64
-	Wait                                         *float64
-	Once, Reverse                                bool
-	Settings                                     object
+	Call, Each, Key, Name, Prefix, Cursor, Path string
+	Value                                       string          `json:"-"`
+	JSON                                        json.RawMessage `json:"value"`
+	IfExists                                    bool            `json:"if_exists"`
+	IfVersion                                   *string         `json:"if_version"`
+	By                                          int64
+	Min                                         *int64
+	N, W, Tries, Limit                          int
+	TTL, Timeout                                float64
+	Wait, Deadline                              *float64
+	Once, Reverse                               bool
+	Settings                                    object
 }
 
 var input = bufio.NewScanner(os.Stdin)
@@ -98,8 +102,11 @@ func lock(ctx context.Context, store *ringfort.Client, c call) error {
 }
 
 func watch(ctx context.Context, store *ringfort.Client, c call) (seen []any, err error) {
-	ctx, cancel := context.WithTimeout(ctx, duration(c.Timeout))
-	defer cancel()
+	if c.Deadline == nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, duration(c.Timeout))
+		defer cancel()
+	}
 	if c.Call == "watch" {
 		err = store.Watch(ctx, c.Key, func(item *ringfort.Item) error {
 			text, _ := textOf(item, nil)
@@ -112,7 +119,7 @@ func watch(ctx context.Context, store *ringfort.Client, c call) (seen []any, err
 			return nil
 		})
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	if c.Deadline == nil && errors.Is(err, context.DeadlineExceeded) {
 		err = nil
 	}
 	return seen, err
@@ -134,20 +141,48 @@ func list(ctx context.Context, store *ringfort.Client, c call) (any, error) {
 	return object{"keys": keys, "cursor": page.Cursor}, nil
 }
 
+// together makes N calls at once, and returns their results or codes.
+func together(ctx context.Context, store *ringfort.Client, c call) []any {
+	var all sync.WaitGroup
+	results := make([]any, c.N)
+	c.Call = c.Each
+	for i := range results {
+		all.Add(1)
+		go func(i int) {
+			defer all.Done()
+			var err error
+			if results[i], err = perform(ctx, store, c); err != nil {
+				results[i], _ = codeOf(err)
+			}
+		}(i)
+	}
+	all.Wait()
+	return results
+}
+
 func perform(ctx context.Context, store *ringfort.Client, c call) (any, error) {
+	options := ringfort.WriteOptions{W: c.W, IfExists: c.IfExists, TTL: duration(c.TTL)}
+	if c.IfVersion != nil {
+		options.IfVersion, options.IfAbsent = *c.IfVersion, *c.IfVersion == ""
+	}
 	switch c.Call {
+	case "together":
+		return together(ctx, store, c), nil
+	case "put_json":
+		_, err := store.PutJSON(ctx, c.Key, c.JSON, &options)
+		return nil, err
+	case "get_json":
+		var value any
+		_, err := textOf(store.GetJSON(ctx, c.Key, &value, &ringfort.GetOptions{Consistency: ringfort.Strong}))
+		return value, err
 	case "put":
-		options := ringfort.WriteOptions{W: c.W}
-		if c.IfVersion != nil {
-			options.IfVersion, options.IfAbsent = *c.IfVersion, *c.IfVersion == ""
-		}
 		return textOf(store.Put(ctx, c.Key, []byte(c.Value), &options))
 	case "get":
 		return textOf(store.Get(ctx, c.Key, &ringfort.GetOptions{Consistency: ringfort.Strong}))
 	case "get_eventual":
 		return textOf(store.Get(ctx, c.Key, nil))
 	case "delete":
-		return nil, store.Delete(ctx, c.Key, nil)
+		return nil, store.Delete(ctx, c.Key, &options)
 	case "incr":
 		return store.Incr(ctx, c.Key, c.By, &ringfort.IncrOptions{Path: c.Path, Min: c.Min})
 	case "touch":
@@ -183,32 +218,46 @@ func perform(ctx context.Context, store *ringfort.Client, c call) (any, error) {
 	return nil, lock(ctx, store, c)
 }
 
+func answer(store *ringfort.Client, c call) object {
+	ctx := context.Background()
+	if c.Deadline != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, duration(*c.Deadline))
+		defer cancel()
+	}
+	_ = json.Unmarshal(c.JSON, &c.Value) // only put_json has other values than strings
+	result, err := perform(ctx, store, c)
+	if err == nil {
+		return object{"result": result}
+	}
+	code, outcome := codeOf(err)
+	if errors.Is(err, ctx.Err()) {
+		code = "deadline"
+	}
+	return object{"error": code, "outcome": outcome, "text": err.Error()}
+}
+
 func main() {
 	given := struct {
 		URLs                          []string
 		Token, CA, Table, Traceparent string
 		Tries                         int
 		Timeout                       float64
-		Route                         bool
+		Route, Hedging                bool
 		Keys                          bool `json:"idempotency_keys"`
-	}{Keys: true}
+	}{Keys: true, Hedging: true}
 	if err := json.Unmarshal([]byte(os.Args[1]), &given); err != nil {
 		log.Fatal(err)
 	}
 	store, err := ringfort.New(ringfort.Config{URLs: given.URLs, Token: given.Token, CAFile: given.CA, Table: given.Table, Tries: given.Tries,
-		Timeout: duration(given.Timeout), Route: given.Route, NoIdempotencyKeys: !given.Keys,
+		Timeout: duration(given.Timeout), Route: given.Route, NoIdempotencyKeys: !given.Keys, NoHedging: !given.Hedging,
 		Traceparent: func(context.Context) string { return given.Traceparent }})
 	for err == nil && input.Scan() {
 		var c call
 		if err := json.Unmarshal(input.Bytes(), &c); err != nil {
 			log.Fatal(err)
 		}
-		if result, failure := perform(context.Background(), store, c); failure == nil {
-			err = show(object{"result": result})
-		} else {
-			code, outcome := codeOf(failure)
-			err = show(object{"error": code, "outcome": outcome, "text": failure.Error()})
-		}
+		err = show(answer(store, c))
 	}
 	if err != nil {
 		log.Fatal(err)

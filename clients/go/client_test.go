@@ -1,0 +1,100 @@
+package ringfort
+
+// What only this client has. These tests need a cluster in the variables of the command line: tests/cluster/test_js_and_go.py runs them.
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var (
+	background = context.Background()
+	slept      atomic.Int64 // what only the wall clock has seen
+)
+
+func init() {
+	wallClock = func() time.Time { return time.Now().Round(0).Add(time.Duration(slept.Load())) }
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func needCluster(t *testing.T) {
+	if os.Getenv("RINGFORT_TEST_DIR") == "" {
+		t.Skip("there is no cluster for tests")
+	}
+}
+
+// The certificates count in place of the variables, and a configuration that was made for HTTP/2 works and stays as it is.
+func TestTLSConfig(t *testing.T) {
+	needCluster(t)
+	file := func(name string) string { return filepath.Join(os.Getenv("RINGFORT_TEST_DIR"), name) }
+	config := &tls.Config{RootCAs: x509.NewCertPool(), NextProtos: []string{"h2"},
+		Certificates: []tls.Certificate{must(tls.LoadX509KeyPair(file("role-admin.crt"), file("role-admin.key")))}}
+	if _, err := must(New(Config{TLS: config, Tries: 1})).Get(background, "tls", nil); !errors.As(err, &x509.UnknownAuthorityError{}) {
+		t.Errorf("without the cluster's authority: %v", err)
+	}
+	config.RootCAs.AppendCertsFromPEM(must(os.ReadFile(file("ca.crt"))))
+	t.Setenv("RINGFORT_TOKEN", "wrong")
+	must(must(New(Config{TLS: config})).Put(background, "tls", nil, nil))
+	if len(config.NextProtos) != 1 || config.GetClientCertificate != nil {
+		t.Error("the caller's configuration was changed")
+	}
+}
+
+func TestJSONIsExact(t *testing.T) {
+	needCluster(t)
+	store := must(New(Config{}))
+	var value any
+	must(store.PutJSON(background, "json", int64(1800000000000000001), nil))
+	if must(store.GetJSON(background, "json", &value, &GetOptions{Strong})); value != json.Number("1800000000000000001") {
+		t.Errorf("got %v", value)
+	}
+	must(store.Put(background, "json", []byte("1 mug"), nil))
+	if item, err := store.GetJSON(background, "json", &value, &GetOptions{Strong}); item == nil || err == nil {
+		t.Errorf("got %v and %v", item, err)
+	}
+}
+
+// The work learns of it both by asking and by waiting, and the lock stays lost when the clock is set back.
+func TestSleepEndsALock(t *testing.T) {
+	needCluster(t)
+	for _, waits := range []bool{false, true} {
+		err := must(New(Config{})).Lock(background, "sleep", &LockOptions{TTL: time.Hour}, func(ctx context.Context, _ uint64) error {
+			done := ctx.Done()
+			defer slept.Store(0)
+			if slept.Store(int64(time.Hour)); waits {
+				<-done
+			}
+			if ctx.Err() == nil {
+				t.Error("the work goes on")
+			}
+			return nil
+		})
+		if !errors.Is(err, ErrLockLost) {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestNoStampFromBeforeASleep(t *testing.T) {
+	var times stamps
+	times.note("table", "1000000", 0)
+	before := times.next("table")
+	defer slept.Store(0)
+	if slept.Store(int64(12 * time.Second)); before == 0 || times.next("table") != 0 {
+		t.Error("a TTL would count from before the sleep")
+	}
+}
