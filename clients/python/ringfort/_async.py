@@ -1,0 +1,203 @@
+"""The client for asyncio and trio."""
+from __future__ import annotations
+
+import contextlib
+import ssl
+import sys
+import time
+from collections.abc import AsyncIterator, Iterable
+from typing import TYPE_CHECKING, Any, Optional, Union
+
+from ._feed import Change
+from ._http import Response, TransportError
+from ._lock import Lock
+from ._messages import Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
+from ._methods import NO_RESPONSE, Duration, Modify, Patch, _condition, _deadline, _Listing, _Methods, _Tries
+from ._pool import AsyncPool
+
+if TYPE_CHECKING:
+    from ._trio import TrioPool
+
+
+def _is_in_trio() -> bool:
+    """A task of trio may also run as a guest of an asyncio loop, so trio is the one to ask."""
+    try:
+        return "trio.lowlevel" in sys.modules and sys.modules["trio.lowlevel"].current_task() is not None
+    except (RuntimeError, AttributeError):  # no task of trio runs, or another thread is still importing it
+        return False
+
+
+class AsyncClient(_Methods):
+    """The methods of `Client`, for asyncio and trio."""
+
+    def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
+        self._tls, self._asyncio_pool = tls, AsyncPool(tls, timeout)
+        self._trio_pool: Optional[TrioPool] = None
+
+    def _current_pool(self) -> Union[AsyncPool, TrioPool]:
+        if not _is_in_trio():
+            return self._asyncio_pool
+        if self._trio_pool is None:
+            from ._trio import TrioPool
+            self._trio_pool = TrioPool(self._tls, self._timeout)
+        return self._trio_pool
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *error: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Ends the connections. Later calls fail."""
+        self._closed = True
+        self._asyncio_pool.close()
+        if self._trio_pool is not None:
+            self._trio_pool.close()
+        await self._current_pool().sleep(0)  # asyncio closes the sockets in its next pass
+
+    async def _send(self, request: Request) -> Response:
+        pool, tries = self._current_pool(), _Tries(request, self._tries)
+        for attempt in range(tries.most):
+            url, began = self._target(request, tries), time.monotonic()
+            response: Optional[Response] = None
+            try:
+                response = await pool.send(url, self._encode(url, request), min(self._timeout, request.timeout) + request.wait_s)
+                if self._is_final(request, response, attempt, began):
+                    return tries.end(response)
+                tries.add_response(response)
+            except TransportError as error:
+                tries.add_error(error)
+            rest = self._rest(url, attempt, response)
+            if attempt + 1 == tries.most or not tries.may_go_on():
+                break
+            await pool.sleep(rest)
+        return tries.end()
+
+    async def _run(self, steps: Steps[T]) -> T:
+        try:
+            request = next(steps)
+            while True:
+                if isinstance(request, Pause):
+                    await self._current_pool().sleep(request.seconds)
+                    request = steps.send(NO_RESPONSE)
+                    continue
+                try:
+                    response = await self._send(request)
+                except Error as error:
+                    request = steps.throw(error)
+                else:
+                    request = steps.send(response)
+        except StopIteration as end:
+            result: T = end.value
+            return result
+
+    async def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
+                  if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None,
+                  idempotency_key: Optional[str] = None) -> Item:
+        """Stores a value, and returns the item with its new version. See `Client.put`."""
+        return await self._run(self._put(table, key, value, ttl, context, _condition(if_version), w, idempotency_key))
+
+    async def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None) -> Optional[Item]:
+        """Returns the item, or None if there is none. See `Client.get`."""
+        return await self._run(self._get(table, key, consistency))
+
+    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None,
+                     *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> None:
+        """Deletes the item, if there is one. The other arguments are those of `put`."""
+        await self._run(self._delete(table, key, context, _condition(if_version), w, idempotency_key))
+
+    async def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100) -> Item:
+        """Replaces the value by change(value), again until nobody else was faster. See `Client.update`."""
+        return await self._run(self._update(table, key, change, ttl, tries))
+
+    async def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
+                    if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None) -> Optional[bytes]:
+        """Changes the item atomically, and returns its new value; None if it has none. See `Client.patch`."""
+        return await self._run(self._apply(table, key, patch, ttl, new_ttl, if_version, returns))
+
+    async def incr(self, key: Key, by: int = 1, *, path: str = "", min: Optional[int] = None, max: Optional[int] = None,
+                   ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, table: Optional[str] = None) -> int:
+        """Adds to a number atomically, and returns the result. A missing number counts as 0. See `Client.incr`."""
+        return await self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl))
+
+    async def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None) -> bool:
+        """Gives the item a new time to live, and keeps its value. False: there is no item. See `Client.touch`."""
+        return await self._run(self._touch(table, key, ttl))
+
+    async def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None) -> AsyncIterator[Optional[Item]]:
+        """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen.
+
+        With `timeout`, the iteration ends after so long."""
+        after: Optional[str] = None
+        deadline = _deadline(timeout)
+        while after is None or time.monotonic() < deadline:
+            items, after = await self._run(self._next(table, key, after, deadline))
+            for item in items:
+                yield item
+
+    async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
+                    *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> list[Union[Item, Error]]:
+        """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
+        return await self._run(self._batch(table, operations, consistency, idempotency_key))
+
+    async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
+                    reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> AsyncIterator[Item]:
+        """The items whose keys begin with `prefix`. See `Client.items`."""
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        while listing.left != 0:
+            for item in await self._run(self._page(listing)):
+                yield item
+
+    async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
+                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None,
+                          timeout: Optional[Duration] = None) -> AsyncIterator[list[Item]]:
+        """What `items` finds, as a list, and then again whenever that has changed. See `Client.watch_items`."""
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        deadline = _deadline(timeout)
+        while (items := await self._run(self._changed_page(listing, deadline))) is not None:
+            yield items
+
+    async def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
+                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None) -> Page:
+        """One page of what `items` finds, and the cursor of the next one. See `Client.page`."""
+        return await self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor))
+
+    async def delete_prefix(self, prefix: Key, *, table: Optional[str] = None) -> int:
+        """Deletes the items whose keys begin with `prefix`, and returns their number. See `Client.delete_prefix`."""
+        return await self._run(self._delete_prefix(table, prefix))
+
+    async def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True,
+                      table: Optional[str] = None) -> AsyncIterator[Change]:
+        """The last state of every key that changes, at least once. See `Client.changes`."""
+        feed = self._feed(table, prefix, cursor, follow)
+        while not feed.has_ended:
+            for change in await self._run(feed.step()):
+                yield change
+
+    @contextlib.asynccontextmanager
+    async def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None) -> AsyncIterator[Lock]:
+        """Holds a lock for an `async with` block. A task renews it, so the block must not keep the event loop busy. See `Client.lock`."""
+        lock, pool = self._lock(table, key, ttl), self._current_pool()
+
+        async def keep() -> None:
+            while lock.held:
+                await pool.sleep(lock._rest_s())
+                await self._run(lock._renew())
+
+        try:
+            await self._run(lock._acquire(_deadline(wait)))
+            with pool.beside(keep):
+                yield lock
+            lock.check()
+        finally:
+            with pool.shielded():
+                await self._run(lock._release())
+
+    async def create_table(self, name: str, **settings: Any) -> bool:
+        """Makes a table. False: there is one already. See `Client.create_table`."""
+        return await self._run(self._create_table(name, settings))
+
+    async def drop_table(self, name: str) -> bool:
+        """Drops a table with all its items. False: there is none."""
+        return await self._run(self._drop_table(name))

@@ -1,0 +1,511 @@
+"""The methods of both clients, written once as generators: each yields requests and gets their responses. `Client` and `AsyncClient`
+differ only in how they carry them out."""
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import json
+import math
+import random
+import ssl
+import time
+import urllib.parse
+import uuid
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import Any, Optional, Union
+
+from ._access import Path, authorization, tls_context, url_list
+from ._feed import Feed
+from ._http import ConnectError, Response, TransportError, encode
+from ._lock import Lock
+from ._messages import Conflict, Error, Item, Key, Page, Pause, Request, Steps, Value, _base64, _body, _bytes, _checked, _error, _item, _key, _some
+from ._ring import Ring
+from ._stamps import Stamps, may_fall_back, may_stamp
+
+Duration = Union[float, datetime.timedelta]  # a number counts seconds
+Patch = Union[Sequence[dict[str, Any]], Value]
+Modify = Callable[[Optional[bytes]], Value]
+
+PAGE_MAX = 1000  # items
+WAIT_S = 30  # for one request of `watch`
+TIMEOUT_MAX_S = 2e6  # sockets take no more
+AVOID_S = 5.0  # for which a node that did not answer is asked last
+RING_S = 60.0  # after which the ring is read again: it says which nodes are alive
+UPDATE_PAUSE_S = (0.004, 0.25)  # the first and the last bound of the pause between the tries of `update`
+DELETES_MAX = 250  # in one batch of `delete_prefix`
+NO_RESPONSE = Response(0, {}, b"")  # to a pause
+
+
+def _seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
+
+
+def _ttl(ttl: Optional[Duration]) -> Optional[float]:
+    """A node counts whole seconds. An item lives at least as long as was asked."""
+    if isinstance(ttl, float) and not math.isfinite(ttl):
+        raise ValueError(f"ttl is a number of seconds, not {ttl}")
+    return math.ceil(_seconds(ttl)) if isinstance(ttl, (float, datetime.timedelta)) else ttl
+
+
+def _urls_of(nodes: Iterable[dict[str, Any]]) -> list[str]:
+    return [f"https://{node['client']}" for node in nodes if node["alive"]]
+
+
+def _condition(version: Optional[str]) -> dict[str, str]:
+    if version is not None and not isinstance(version, str):
+        raise TypeError(f'if_version is a version, or "" for an item that must not exist, not {type(version).__name__}')
+    return {} if version is None else {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
+
+
+def _idempotency(wanted: bool, own: Optional[str], *writes: dict[str, Any]) -> dict[str, str]:
+    """A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none."""
+    if own is not None:
+        return {"Idempotency-Key": str(own)}
+    return {} if not wanted or any("w" in write for write in writes) else {"Idempotency-Key": uuid.uuid4().hex}
+
+
+def _deadline(timeout: Optional[Duration]) -> float:
+    return math.inf if timeout is None else time.monotonic() + _seconds(timeout)
+
+
+def _wait_s(deadline: float) -> float:
+    """For the next request of a watch."""
+    return max(0.001, min(WAIT_S, deadline - time.monotonic()))
+
+
+def _table_path(name: str) -> str:
+    return f"/admin/v1/tables/{urllib.parse.quote(name, safe='')}"
+
+
+class _Tries:
+    """What the failed tries of a request have shown."""
+
+    def __init__(self, request: Request, most: int) -> None:
+        self.most = min(most, request.tries or most)
+        self._request, self._in_doubt = request, False
+        self._best: Optional[Response] = None
+        self._rank = 0
+        self._error: Optional[TransportError] = None
+
+    def add_response(self, response: Response) -> None:
+        """A proxy's page explains least, and then a node that is out of service."""
+        if response.status_code < 400:
+            return
+        problem = _body(response)
+        self._in_doubt |= problem.get("write_outcome") == "unknown"
+        rank = 0 if "code" not in problem else 1 if problem["code"] in ("RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT") else 2
+        if rank >= self._rank:
+            self._best, self._rank = response, rank
+
+    def add_error(self, error: TransportError) -> None:
+        is_sent = not isinstance(error, ConnectError)
+        self._error = error if is_sent or not self._in_doubt else self._error
+        self._in_doubt |= is_sent
+
+    def may_go_on(self) -> bool:
+        return not (self._request.once and self._in_doubt)
+
+    def no_answer(self, why: object) -> Error:
+        is_write = self._request.method != "GET"
+        outcome = "unknown" if is_write and self._in_doubt else "not_applied" if is_write or self._request.prepares_write else None
+        return Error(0, _some(detail=f"no node answers: {why}", write_outcome=outcome))
+
+    def end(self, final: Optional[Response] = None) -> Response:
+        """Without a final response, the best one of all tries."""
+        response = final or self._best
+        if response is None:
+            raise self.no_answer(self._error) from self._error
+        response.in_doubt = self._in_doubt
+        return response
+
+
+def _member(value: Any, pointer: str) -> Any:
+    """Follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended."""
+    for name in pointer.split("/")[1:]:
+        value = value[-1 if name == "-" else int(name)] if isinstance(value, list) else value[name.replace("~1", "/").replace("~0", "~")]
+    return value
+
+
+class _Listing:
+    """What a listing asks for, and how far it has come."""
+
+    def __init__(self, table: str, prefix: Optional[Key], values: bool, start: Optional[Key], end: Optional[Key], reverse: bool,
+                 limit: Optional[int]) -> None:
+        if limit is not None and (not isinstance(limit, int) or limit < 0):
+            raise ValueError("limit is a whole number of items, or None for all")
+        keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
+        self.table, self.left = table, limit
+        self.params = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None)}
+        self.needs_order = start is not None or end is not None or reverse
+        self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))  # lies in the group, if the listing has one
+
+    def items_of(self, page: dict[str, Any]) -> list[Item]:
+        if self.needs_order and not page.get("ordered"):
+            raise Error(400, {"code": "RF-BAD-QUERY", "detail": "the listing is not in order: that needs a table with key_groups, "
+                                                                "and keys of one group"})
+        return [_item(one) for one in page["items"]]
+
+
+class _Methods:
+    """What both clients do."""
+
+    @staticmethod
+    def Put(key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None, w: Optional[int] = None, *,
+            table: Optional[str] = None) -> dict[str, Any]:
+        """A write for `batch`, with the arguments of `put`."""
+        return {"op": "put", **_key(key), "value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w, table=table)}
+
+    @staticmethod
+    def Get(key: Key, *, table: Optional[str] = None) -> dict[str, Any]:
+        """A read for `batch`."""
+        return {"op": "get", **_key(key), **_some(table=table)}
+
+    @staticmethod
+    def Delete(key: Key, context: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> dict[str, Any]:
+        """A delete for `batch`, with the arguments of `delete`."""
+        return {"op": "delete", **_key(key), **_some(context=context, w=w, table=table)}
+
+    def __init__(self, urls: Union[str, Sequence[str], None] = None, token: Optional[str] = None, ca: Optional[Path] = None,
+                 table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
+                 token_file: Optional[Path] = None, client_cert: Optional[Path] = None, client_key: Optional[Path] = None,
+                 idempotency_keys: bool = True, stamps: bool = True, traceparent: Union[str, Callable[[], Optional[str]], None] = None) -> None:
+        """Prepares a client. It connects with its first request.
+
+        Args:
+            urls: Nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL, or https://127.0.0.1:7443.
+            token: The bearer token. Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none.
+            ca: File of the cluster's authority. Default: $RINGFORT_CA, or the authorities of the system.
+            table: The table of calls that name none.
+            tries: How often a request is sent at most.
+            timeout: For each try.
+            route: Send requests to the nodes that have the key, at the addresses that the cluster names. `urls` are then for the
+                start, and for when those fail.
+            token_file: A file with the token, in place of `token`.
+            client_cert: File of a certificate that gives a role. Default: $RINGFORT_CLIENT_CERT, unless another credential is given.
+            client_key: File of its key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY.
+            idempotency_keys: With False, a write that may have been applied is not repeated: it raises `Error`.
+            stamps: With False, the replicas agree on each write by its key alone. That costs twice as much, and a write to a busy
+                item then learns its outcome even if a replica fails during it.
+            traceparent: The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id
+                into their errors and logs.
+        """
+        if not isinstance(tries, int) or tries < 1:
+            raise ValueError("tries is a whole number from 1 on")
+        if not isinstance(_seconds(timeout), (int, float)) or not _seconds(timeout) > 0:
+            raise ValueError("timeout is a number of seconds above 0, or a timedelta")
+        self._urls = url_list(urls)
+        random.shuffle(self._urls)
+        self._table, self._tries, self._timeout, self._route = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S), route
+        self._keyed, self._stamped, self._stamps = idempotency_keys, stamps, Stamps()
+        self._traceparent = traceparent if callable(traceparent) else lambda: traceparent
+        self._closed = False
+        self._members: list[str] = []  # URLs, from the last ring
+        self._members_due = 0.0
+        self._rings: dict[str, Ring] = {}  # by table
+        self._ring_due: dict[str, float] = {}  # table -> its ring is not asked for before
+        self._avoid: dict[str, float] = {}  # URL -> until when
+        from_environment = token is None and token_file is None and client_cert is None
+        self._connect(tls_context(ca, client_cert, client_key, from_environment), self._timeout)
+        self._headers = authorization(token, token_file, from_environment)
+
+    def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
+        raise NotImplementedError
+
+    # ---- Where requests go
+
+    def _target(self, request: Request, tries: _Tries) -> str:
+        """The first URL that has not just failed; else the one whose failure is longest ago."""
+        if self._closed:
+            raise tries.no_answer("the client is closed")
+        now = time.monotonic()
+        return min([*request.nodes, *self._urls, *self._members], key=lambda url: max(self._avoid.get(url, 0), now))
+
+    def _encode(self, url: str, request: Request) -> bytes:
+        headers = {**self._headers, **_some(traceparent=self._traceparent() or None), **request.headers}
+        return encode(url, request.method, request.path, request.params, request.json, headers)
+
+    def _table_or_default(self, table: Optional[str]) -> str:
+        return self._table if table is None else table
+
+    def _nodes_of(self, table: str, key: Key, in_order: bool = False) -> list[dict[str, Any]]:
+        """The nodes that have the key. None: the client does not route."""
+        nodes = list(self._rings[table].nodes(_bytes(key))) if table in self._rings else []
+        if not in_order:
+            random.shuffle(nodes)
+        return nodes
+
+    def _take_members(self, ring: dict[str, Any]) -> None:
+        members = sorted(ring["nodes"], key=lambda node: (not node["alive"], random.random()))
+        self._members = [f"https://{node['client']}" for node in members
+                         if node.get("state") != "left" and node.get("region") == ring.get("region")]
+        self._members_due = time.monotonic() + RING_S
+
+    def _meet_members(self, prepares_write: bool = False) -> Steps[None]:
+        """Before a request that any node may get. A client that routes then outlives the nodes of `urls`."""
+        if self._route and time.monotonic() >= self._members_due:
+            self._members_due = time.monotonic() + 1
+            answer = yield Request("GET", "/api/v1/ring", prepares_write=prepares_write)
+            if answer.status_code == 200:
+                self._take_members(_checked(answer))
+
+    def _of_tables(self, tables: Collection[str], request: Request) -> Steps[Response]:
+        """Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one."""
+        stamp = self._stamps.next(tables) if request.may_stamp and self._stamped else 0
+        if stamp:
+            request = dataclasses.replace(request, headers={**request.headers, "Ringfort-Stamp": str(stamp)})
+        began = time.monotonic()
+        response = yield request
+        offered = response.header("Ringfort-Time")
+        if offered or response.status_code < 300 or str(_body(response).get("code")).startswith("RF-STAMP-"):
+            self._stamps.note(tables, offered, time.monotonic() - began)
+        return response
+
+    def _of_key(self, table: str, key: Key, request: Request) -> Steps[Response]:
+        """Sends the request to a node that has the key, when the client routes."""
+        if not self._route:
+            return (yield from self._of_tables([table], request))
+        if time.monotonic() >= self._ring_due.get(table, 0):
+            self._ring_due[table] = time.monotonic() + 1
+            # The nodes of `urls` may be gone.
+            answer = yield Request("GET", "/api/v1/ring", {"table": table}, nodes=_urls_of(self._nodes_of(table, key)),
+                                   prepares_write=request.method != "GET")
+            if answer.status_code == 200:
+                ring = _checked(answer)
+                self._rings[table], self._ring_due[table] = Ring(ring), time.monotonic() + RING_S
+                self._take_members(ring)
+        nodes = self._nodes_of(table, key, in_order=request.method == "PATCH")  # updates at one node share their writes
+        response = yield from self._of_tables([table], dataclasses.replace(request, nodes=_urls_of(nodes)))
+        names = response.header("Ringfort-Replicas")
+        if nodes and names and not set(names.split(",")) <= {node["name"] for node in nodes}:
+            self._ring_due[table] = min(self._ring_due[table], time.monotonic() + 1)  # other nodes have the key now
+        return response
+
+    # ---- What is tried again
+
+    def _rest(self, url: str, attempt: int, response: Optional[Response]) -> float:
+        """How long to wait before the next try. Another node gets it, unless this client has sent too many requests."""
+        rest = random.uniform(0, 0.1 * 2 ** min(attempt, 7))
+        if response is not None and response.status_code == 429:
+            after = response.header("Retry-After")
+            return rest + min(int(after) if after.isdecimal() else 0, self._timeout)
+        self._avoid[url] = time.monotonic() + AVOID_S
+        return rest
+
+    def _is_final(self, request: Request, response: Response, attempt: int, began: float) -> bool:
+        if response.status_code == 304:  # if it comes early, the node stops, and so it does not wait
+            return attempt + 1 == self._tries or time.monotonic() - began >= request.wait_s / 2
+        return response.status_code < 400 or not _body(response).get("retryable")
+
+    # ---- Methods
+
+    def _write(self, method: str, table: Optional[str], key: Key, body: dict[str, Any], condition: dict[str, str],
+               own_key: Optional[str]) -> Steps[dict[str, Any]]:
+        table = self._table_or_default(table)
+        keyed = _idempotency(self._keyed and not condition, own_key, body)
+        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers={**condition, **keyed},
+                          may_stamp=bool(keyed) and own_key is None)
+        response = yield from self._of_key(table, key, request)
+        if response.status_code >= 400 and may_fall_back(_body(response), response.in_doubt):
+            response = yield from self._of_key(table, key, dataclasses.replace(request, may_stamp=False))
+        return _checked(response)
+
+    def _put(self, table: Optional[str], key: Key, value: Value, ttl: Optional[Duration], context: Optional[str], condition: dict[str, str],
+             w: Optional[int] = None, own_key: Optional[str] = None) -> Steps[Item]:
+        body = {"value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w)}
+        written = yield from self._write("POST", table, key, body, condition, own_key)
+        return dataclasses.replace(_item(written, key), value=b"" if written.get("merged") else _bytes(value))
+
+    def _delete(self, table: Optional[str], key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int],
+                own_key: Optional[str]) -> Steps[None]:
+        yield from self._write("DELETE", table, key, _some(context=context, w=w), condition, own_key)
+
+    def _get(self, table: Optional[str], key: Key, consistency: Optional[str]) -> Steps[Optional[Item]]:
+        table = self._table_or_default(table)
+        params = {**_key(key), "table": table, **_some(consistency=consistency)}
+        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params))
+        if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
+            return None
+        return _item(_checked(response), key)
+
+    def _update(self, table: Optional[str], key: Key, change: Modify, ttl: Optional[Duration], tries: int) -> Steps[Item]:
+        if not isinstance(tries, int) or tries < 1:
+            raise ValueError("tries is a whole number from 1 on")
+        bound, most = UPDATE_PAUSE_S
+        while True:
+            old = yield from self._get(table, key, "strong")
+            value = change(old.value if old else None)
+            try:
+                return (yield from self._put(table, key, value, ttl, None, _condition(old.version if old else "")))
+            except Conflict:
+                tries -= 1
+                if tries == 0:
+                    raise
+            yield Pause(random.uniform(0, bound))
+            bound = min(2 * bound, most)
+
+    def _patch(self, table: Optional[str], key: Key, body: bytes, condition: dict[str, str], **params: Any) -> Steps[Optional[bytes]]:
+        table = self._table_or_default(table)
+        request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition)
+        response = yield from self._of_key(table, key, request)
+        if response.status_code == 204:
+            return None
+        if response.status_code != 200 or response.header("Content-Type") != "application/octet-stream":
+            raise _error(response, response.status_code, _body(response))
+        return response.content
+
+    def _apply(self, table: Optional[str], key: Key, patch: Patch, ttl: Optional[Duration], new_ttl: Optional[Duration],
+               if_version: Optional[str], returns: Optional[str] = None) -> Steps[Optional[bytes]]:
+        body = _bytes(patch) if isinstance(patch, (str, bytes, bytearray, memoryview)) else json.dumps(patch, allow_nan=False).encode()
+        if not body:
+            raise ValueError("the patch is empty; touch() changes only the expiry")
+        return (yield from self._patch(table, key, body, _condition(if_version), ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
+
+    def _incr(self, table: Optional[str], key: Key, operation: dict[str, Any], ttl: Optional[Duration],
+              new_ttl: Optional[Duration]) -> Steps[int]:
+        value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, None)
+        return int(_member(json.loads(value or b""), operation["path"]))
+
+    def _touch(self, table: Optional[str], key: Key, ttl: Duration) -> Steps[bool]:
+        try:
+            yield from self._patch(table, key, b"", {}, ttl=_ttl(ttl))
+        except Error as error:
+            if error.code != "RF-ITEM-NOT-FOUND":
+                raise
+            return False
+        return True
+
+    def _next(self, table: Optional[str], key: Key, after: Optional[str], deadline: float) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
+        """Waits for another version than `after`. Returns [the item or None], or [] when nothing has changed; and the version."""
+        table = self._table_or_default(table)
+        wait_s = _wait_s(deadline)
+        params = {**_key(key), "table": table, "wait": f"{math.ceil(wait_s * 1000)}ms", **_some(after=after)}
+        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, wait_s=wait_s))
+        if response.status_code == 304:
+            return [], after
+        if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
+            return [None], "none"
+        return [_item(_checked(response), key)], response.header("ETag")
+
+    def _batch(self, table: Optional[str], operations: Iterable[dict[str, Any]], consistency: Optional[str],
+               own_key: Optional[str]) -> Steps[list[Union[Item, Error]]]:
+        table, listed = self._table_or_default(table), list(operations)
+        keyed = _idempotency(self._keyed, own_key, *listed)
+        request = Request("POST", "/api/v1/batch", json={"operations": listed, "table": table, **_some(consistency=consistency)},
+                          headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table))
+        yield from self._meet_members(prepares_write=True)
+        response = yield from self._of_tables({str(one.get("table") or table) for one in listed}, request)
+        results = [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
+                   for operation, one in zip(listed, _checked(response)["results"])]
+        passed = [i for i, one in enumerate(results) if isinstance(one, Error) and may_fall_back(one.problem, response.in_doubt)]
+        if passed and request.may_stamp:
+            try:
+                again = yield from self._batch(table, [listed[i] for i in passed], None, keyed["Idempotency-Key"])
+            except Error as error:  # the other operations have their results
+                again = [error] * len(passed)
+            for i, one in zip(passed, again):
+                results[i] = one
+        return results
+
+    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: float = 0) -> Steps[Response]:
+        path = f"/api/v1/tables/{urllib.parse.quote(listing.table, safe='')}/items"
+        request = Request("GET", path, {**listing.params, **params}, wait_s=wait_s)
+        if not listing.lowest:
+            yield from self._meet_members()
+            return (yield request)
+        return (yield from self._of_key(listing.table, listing.lowest, request))
+
+    def _page(self, listing: _Listing) -> Steps[list[Item]]:
+        page = _checked((yield from self._list(listing, {"limit": min(listing.left or PAGE_MAX, PAGE_MAX)})))
+        listing.params["cursor"] = page.get("cursor")
+        if "cursor" not in page:
+            listing.left = 0
+        elif listing.left is not None:
+            listing.left -= len(page["items"])
+        return listing.items_of(page)
+
+    def _one_page(self, listing: _Listing, cursor: Optional[str]) -> Steps[Page]:
+        if not listing.left:
+            raise ValueError(f"limit is a whole number from 1 to {PAGE_MAX}")
+        listing.params.update(_some(cursor=cursor or None))
+        items = yield from self._page(listing)
+        return Page(items, listing.params["cursor"])
+
+    def _changed_page(self, listing: _Listing, deadline: float) -> Steps[Optional[list[Item]]]:
+        """Waits until the listing differs from what the last call has returned. None: the time is over."""
+        listing.needs_order = listing.needs_order or listing.left is not None
+        while "after" not in listing.params or time.monotonic() < deadline:
+            wait_s = _wait_s(deadline)
+            response = yield from self._list(listing, _some(wait=f"{math.ceil(wait_s * 1000)}ms", limit=listing.left), wait_s)
+            if response.status_code != 304:
+                page = _checked(response)
+                listing.params["after"] = page["version"]
+                return listing.items_of(page)
+        return None
+
+    def _delete_keys(self, table: str, keys: list[Key]) -> Steps[None]:
+        """What a batch has failed to delete gets a request of its own, with all its tries."""
+        try:
+            results = yield from self._batch(table, [self.Delete(key) for key in keys], None, None)
+        except Error as error:
+            if error.status != 413:
+                raise
+            results = [error] * len(keys)
+        for key, result in zip(keys, results):
+            if isinstance(result, Error):
+                yield from self._delete(table, key, None, {}, None, None)
+
+    def _delete_prefix(self, table: Optional[str], prefix: Key) -> Steps[int]:
+        if not _bytes(prefix):
+            raise ValueError("the prefix is empty, which would delete all items; drop_table() does that")
+        listing, count = _Listing(self._table_or_default(table), prefix, False, None, None, False, None), 0
+        while listing.left != 0:
+            keys = [item.key for item in (yield from self._page(listing))]
+            for at in range(0, len(keys), DELETES_MAX):
+                yield from self._delete_keys(listing.table, keys[at:at + DELETES_MAX])
+            count += len(keys)
+        return count
+
+    def _change_table(self, request: Request, otherwise: str) -> Steps[bool]:
+        """False: the error has the code `otherwise`, and no try of this call has caused that."""
+        yield from self._meet_members(prepares_write=True)
+        response = yield request
+        if _body(response).get("code") == otherwise:
+            return response.in_doubt
+        _checked(response)
+        return True
+
+    def _create_table(self, name: str, settings: dict[str, Any]) -> Steps[bool]:
+        text = json.dumps({"version": 1, "table": name, **settings}, ensure_ascii=False, allow_nan=False)  # JSON is YAML
+        request = Request("PUT", _table_path(name), json=text.encode(), headers={"If-None-Match": "*"}, is_repeatable=True)
+        return self._change_table(request, "RF-PRECONDITION-FAILED")
+
+    def _drop_table(self, name: str) -> Steps[bool]:
+        return self._change_table(Request("DELETE", _table_path(name), is_repeatable=True), "RF-TABLE-NOT-FOUND")
+
+    def _feed(self, table: Optional[str], prefix: Key, cursor: Optional[str], follow: bool) -> Feed:
+        take_ring = self._take_members if self._route else lambda _: None
+        return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, take_ring, lambda: self._closed)
+
+    def _lock(self, table: Optional[str], key: Key, ttl: Duration) -> Lock:
+        return Lock(key, math.ceil(_seconds(ttl)), _LockedItem(self, table, key))
+
+
+@dataclasses.dataclass
+class _LockedItem:
+    """The steps that a `Lock` takes with its item."""
+
+    client: _Methods
+    table: Optional[str]
+    key: Key
+
+    def get(self) -> Steps[Optional[Item]]:
+        return self.client._get(self.table, self.key, "strong")
+
+    def put(self, value: bytes, ttl: int, if_version: str) -> Steps[Item]:
+        return self.client._put(self.table, self.key, value, ttl, None, _condition(if_version))
+
+    def delete(self, if_version: str) -> Steps[None]:
+        return self.client._delete(self.table, self.key, None, _condition(if_version), None, None)
+
+    def wait(self, version: str, deadline: float) -> Steps[object]:
+        return self.client._next(self.table, self.key, version, deadline)
