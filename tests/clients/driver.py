@@ -45,18 +45,16 @@ def text_of(item):
 
 CALLS = {
     "put": lambda store, key, value, **options: text_of(store.put(key, value, **options)),
-    "get": lambda store, key: text_of(store.get(key, "strong")),
-    "delete": lambda store, key: store.delete(key),
-    "incr": lambda store, key, by, **options: store.incr(key, by, **options),
-    "touch": lambda store, key, ttl: store.touch(key, ttl),
+    "get": lambda store, key, **options: text_of(store.get(key, "strong", **options)),
+    "put_json": lambda store, **options: store.put_json(**options) and None,
+    "get_json": lambda store, key, **options: store.get_json(key, "strong", **options),
     "append": lambda store, key, value, **options: text_of(store.update(key, lambda old: (old or b"") + value.encode(), **options)),
-    "batch": lambda store, key, value: [getattr(one, "code", "") for one in store.batch([store.Put(key, value), store.Get("none")])],
+    "batch": lambda store, key, value, **options: [getattr(one, "code", "") for one in store.batch([store.Put(key, value), store.Get("none")], **options)],
     "items": lambda store, **options: [item.key for item in store.items(**options)],
     "watch": lambda store, key, timeout: [text_of(item) for item in store.watch(key, timeout=timeout)],
     "watch_items": lambda store, prefix, timeout: [len(items) for items in store.watch_items(prefix, timeout=timeout)],
-    "delete_prefix": lambda store, prefix: store.delete_prefix(prefix),
-    "create_table": lambda store, name, settings: store.create_table(name, **settings),
-    "drop_table": lambda store, name: store.drop_table(name),
+    "create_table": lambda store, name, settings, **options: store.create_table(name, **settings, **options),
+    **{name: getattr(ringfort.Client, name) for name in ("delete", "incr", "touch", "delete_prefix", "drop_table")},
     "page": page, "changes": changes, "lock": lock,
 }
 
@@ -66,6 +64,7 @@ with ringfort.Client(**json.loads(sys.argv[1])) as client:
         try:
             show({"result": CALLS[call.pop("call")](client, **call)})
         except ringfort.Error as error:
-            show({"error": error.code, "outcome": error.write_outcome or "", "text": str(error)})
+            code = "deadline" if type(error).__name__ == "DeadlineExceeded" else error.code  # earlier releases lack the class
+            show({"error": code, "outcome": error.write_outcome or "", "text": str(error)})
         except ValueError as error:
             show({"error": "usage", "outcome": "", "text": str(error)})

@@ -152,7 +152,7 @@ def test_the_best_answer_of_all_tries(site, tmp_path, later, outcome):
     answers = [code and (503, {}, {"code": code, "retryable": True, "write_outcome": "not_applied"}) for code in ("RF-QUORUM-UNAVAILABLE", later)]
     with answering(site, tmp_path, answers * 2) as (urls, _):
         urls = [*urls, "https://127.0.0.1:1"]
-        with ringfort.Client(**options(site, urls=urls, tries=3)) as store, pytest.raises(ringfort.Error) as failed:
+        with ringfort.Client(**options(site, urls=urls, tries=3, hedging=False)) as store, pytest.raises(ringfort.Error) as failed:
             store.put("k", "v")
         in_js = run_js(site, f"store.urls = {urls}; await store.put('k', 'v').catch((error) => show(error.code, error.writeOutcome));", tries=3, hedging=False)
     assert [failed.value.code, failed.value.write_outcome] == in_js == ["RF-QUORUM-UNAVAILABLE", outcome]

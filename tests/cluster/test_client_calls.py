@@ -1,13 +1,15 @@
 """What all clients offer beside single items: locks, pages, prefixes, tables, watches that end, traces and routes."""
 import contextlib
 import itertools
+import json
 import threading
 import time
 
 import pytest
 from harness.cluster import Cluster, until
 from harness.drivers import CLIENTS, Driver
-from harness.proxy import Proxy, Request
+from harness.proxy import Proxy, Request, refusing_keys
+from harness.tables import make_table
 from harness.transfer import lines, run
 
 pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
@@ -57,6 +59,17 @@ def test_updates_and_watches_that_end(four, name):
 
 
 @each_client
+def test_json_values_and_items_that_must_exist(four, name):
+    key, value = f"json/{name}", {"name": "Zoë 😀", "tags": [1, 2.5, None, True]}
+    with Driver(name, four) as store:
+        assert store.ask("put", key=key, value="1", if_exists=True)["error"] == "RF-PRECONDITION-FAILED" and store("get_json", key=key) is None
+        store("put_json", key=key, value=value)
+        assert store("get_json", key=key) == value == json.loads(four.nodes[0].value(key, consistency="strong"))
+        assert store("put", key=key, value="1", if_exists=True) == "1" and store("delete", key=key, if_exists=True) is None
+        assert store.ask("delete", key=key, if_exists=True)["error"] == "RF-PRECONDITION-FAILED"
+
+
+@each_client
 def test_traceparent(four, name):
     trace = "4bf92f3577b34da6a3ce929d0e0e4736"
     with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], traceparent=f"00-{trace}-00f067aa0ba902b7-01") as store:
@@ -85,18 +98,19 @@ def test_a_lock_goes_round(four):
 
 @each_client
 @pytest.mark.parametrize("lost", ["answer", "request"])
-def test_a_lock_settles_unknown_outcomes(four, name, lost):
+@pytest.mark.parametrize("server", ["new", "old"])
+def test_a_lock_settles_unknown_outcomes(four, name, lost, server):
     """Every other write gets no answer: those that take the lock, renew it and release it."""
-    key, writes = f"unknown/{name}/{lost}", {"POST": itertools.count(), "DELETE": itertools.count()}
+    key, writes = f"unknown/{name}/{lost}/{server}", {"POST": itertools.count(), "DELETE": itertools.count()}
 
     def rule(request):
         if request.method == "GET" or next(writes[request.method]) % 2:
             return request.forward()
         return request.forward() and None if lost == "answer" else None
     with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
-        proxy.rule = rule
+        proxy.rule = refusing_keys(rule) if server == "old" else rule
         assert "fence" in store.ask("lock", key=key, ttl=12, wait=0)
-        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
+        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4 + (server == "old"), "it is renewed")
         assert store.ask() == {"result": None} and four.nodes[0].value(key, consistency="strong") is None
 
 
@@ -106,7 +120,7 @@ def test_a_release_outlasts_a_late_renewal(four, name):
     key, renewals, deletes = f"late/{name}", [], itertools.count()
 
     def rule(request):
-        if request.method == "POST" and len(proxy.requests) > 1:
+        if request.method == "POST" and "if-match" in request.headers:
             return renewals.append(request)
         if request.method == "DELETE" and next(deletes) % 2 == 0:
             return None
@@ -124,9 +138,11 @@ def test_a_release_outlasts_a_late_renewal(four, name):
 def test_a_lock_outlasts_a_request_that_hangs(four, name):
     key, is_over = f"hangs/{name}", threading.Event()
     with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], timeout=60) as store:
-        proxy.rule = lambda request: is_over.wait() and None if len(proxy.requests) == 2 else request.forward()
+        def renewals():
+            return [request for request in proxy.requests if request.method == "POST" and "if-match" in request.headers]
+        proxy.rule = lambda request: is_over.wait() and None if renewals() == [request] else request.forward()
         assert "fence" in store.ask("lock", key=key, ttl=12)
-        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 3, "it is renewed again")
+        until(lambda: len(renewals()) >= 2, "it is renewed again")
         is_over.set()
         assert store.ask() == {"result": None}
 
@@ -145,6 +161,26 @@ def test_a_lost_lock_is_reported_and_not_released(four, name, cause):
         proxy.rule, end = Request.forward, time.monotonic() + (6 if cause == "thief" else 0)
         until(lambda: time.monotonic() >= end, "its time to live is over")
         assert store.ask()["error"] == "RF-LOCK-LOST" and node.value(key, consistency="strong") == b"other"
+
+
+@each_client
+def test_a_lock_lives_by_the_ttl_that_it_was_granted(four, name):
+    table, node = f"short_{name}", four.nodes[0]
+    make_table(four, table, "max_ttl: 6s")
+    with Driver(name, four, table=table) as store:
+        assert "fence" in store.ask("lock", key="k", ttl=600)
+        first = node.get("k", table=table, consistency="strong").json()["version"]
+        until(lambda: node.get("k", table=table, consistency="strong").json()["version"] != first, "it is renewed before it expires")
+        assert store.ask() == {"result": None}
+
+
+@each_client
+def test_the_release_notices_a_loss(four, name):
+    """As after a pause of the machine that none of its clocks shows."""
+    with Driver(name, four) as store:
+        assert "fence" in store.ask("lock", key=f"paused/{name}", ttl=600)
+        assert four.nodes[0].delete(f"paused/{name}").ok
+        assert store.ask().get("error") == "RF-LOCK-LOST"
 
 
 # ---- Routes

@@ -52,7 +52,7 @@ def site():
 
 @pytest.fixture
 def store(site):
-    with ringfort.Client(**options(site, table="shop", route=True)) as client:
+    with ringfort.Client(**options(site, table="shop", route=True, hedging=False)) as client:
         yield client
 
 
@@ -119,7 +119,7 @@ def test_one_request_and_no_page_without_order(site, tmp_path):
     page = {"items": [{"key": key} for key in ANN[:20]], "cursor": "00"}
     latest = {"prefix": "ann/", "reverse": True, "limit": 20}
     with answering(site, tmp_path, [(200, {}, {**page, "ordered": True}), (200, {}, page)] * 2) as (urls, asked):
-        with ringfort.Client(**options(site, urls=urls)) as client:
+        with ringfort.Client(**options(site, urls=urls, hedging=False)) as client:
             assert keys_of(client.items(**latest)) == ANN[:20]
             with pytest.raises(ringfort.Error, match="not in order"):
                 next(client.items(**latest))
@@ -141,7 +141,7 @@ def test_routes(site, store, monkeypatch):
     monkeypatch.setattr(store._pool, "send", lambda url, *rest: asked.append(url) or send(url, *rest))
     for prefix, nodes in zip(prefixes, replicas[:len(prefixes)], strict=True):
         assert not list(store.items(start=prefix, end=prefix + "z", table="odd")) and asked[-1].removeprefix("https://") in nodes
-    assert [sorted(one["client"] for one in store._nodes_of("odd", key)) for key in keys] == replicas
+    assert [sorted(one["client"] for one in store._routes.replicas("odd", key)) for key in keys] == replicas
     *hosts, found = run_js(site, KEYS_JS + f"""const https = (await import("node:https")).default, request = https.request;
         let host;
         https.request = (url, ...rest) => {{ host = new URL(url).host; return request(url, ...rest); }};

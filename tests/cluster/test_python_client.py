@@ -98,7 +98,7 @@ def test_watch(shared):
 
 def test_answers(shared, tmp_path):
     """What is repeated, where and when: as in JavaScript."""
-    with answering(shared, tmp_path, ANSWERS) as (urls, asked), ringfort.Client(**options(shared, urls=urls)) as store:
+    with answering(shared, tmp_path, ANSWERS) as (urls, asked), ringfort.Client(**options(shared, urls=urls, hedging=False)) as store:
         assert store.put("a", b"1").version == "1"
         with pytest.raises(ringfort.Error) as empty:
             store.put("a", b"1")
@@ -121,8 +121,8 @@ def test_the_outcome_of_all_tries(shared, tmp_path):
         await done(store.close())
         return found
     with answering(shared, tmp_path, DOUBTS * 2) as (urls, _):
-        assert asyncio.run(outcomes(ringfort.Client(**options(shared, urls=urls)), lambda result: asyncio.sleep(0, result))) == OUTCOMES
-        assert asyncio.run(outcomes(ringfort.AsyncClient(**options(shared, urls=urls)), lambda result: result)) == OUTCOMES
+        assert asyncio.run(outcomes(ringfort.Client(**options(shared, urls=urls, hedging=False)), lambda result: asyncio.sleep(0, result))) == OUTCOMES
+        assert asyncio.run(outcomes(ringfort.AsyncClient(**options(shared, urls=urls, hedging=False)), lambda result: result)) == OUTCOMES
 
 
 def test_close(shared):
@@ -166,7 +166,7 @@ def test_the_same_methods():
     def methods(client):
         return {name: [str(one) for one in inspect.signature(method).parameters.values()]
                 for name, method in vars(client).items() if name[0] != "_"}
-    assert methods(ringfort.Client) == methods(ringfort.AsyncClient) and len(methods(ringfort.Client)) == 18
+    assert methods(ringfort.Client) == methods(ringfort.AsyncClient) and len(methods(ringfort.Client)) == 20
 
 
 def test_routes():
@@ -176,7 +176,7 @@ def test_routes():
 
         def asked():
             return sum(node.metric("ringfort_replica_operations_total") for node in big.nodes)
-        with ringfort.Client(**options(big, route=True)) as store:
+        with ringfort.Client(**options(big, route=True, hedging=False)) as store:
             for key in keys:
                 assert big.nodes[0].put(key.decode(), key, w=3).status_code == 201  # no replica is still writing afterwards
             before = asked()
@@ -191,8 +191,8 @@ def test_nodes_that_are_gone(shared):
     """A client that routes goes on without the nodes of its `urls`, also when it is time to read the ring again."""
     with ringfort.Client(**options(shared, route=True)) as store:
         store.put("gone", b"1")
-        store._urls, store._ring_due = ["https://127.0.0.1:1"], {}
-        assert store.get("gone", consistency="strong").value == b"1" and store._ring_due != {}
+        store._routes.urls, store._routes.due = ["https://127.0.0.1:1"], {}
+        assert store.get("gone", consistency="strong").value == b"1" and store._routes.due != {}
 
 
 def test_a_dead_node(cluster):
@@ -212,9 +212,9 @@ def test_a_dead_node(cluster):
 @pytest.mark.parametrize("keys", [True, False])
 def test_writes_without_keys(shared, monkeypatch, keys):
     """With idempotency_keys off, writes carry no key."""
-    with ringfort.Client(**options(shared, idempotency_keys=keys)) as store:
+    with ringfort.Client(**options(shared, urls=shared.nodes[0].url, idempotency_keys=keys)) as store:
         sent, send = [], store._send
-        monkeypatch.setattr(store, "_send", lambda request: sent.append("Idempotency-Key" in request.headers) or send(request))
+        monkeypatch.setattr(store, "_send", lambda request, due: sent.append("Idempotency-Key" in request.headers) or send(request, due))
         store.put("plain", "1")
         store.delete("plain")
         store.batch([store.Put("plain", "2")])

@@ -92,7 +92,7 @@ def test_forms_of_answers(connect, answer, connections):
 def test_a_write_without_a_key_is_sent_once(connect, answer):
     """Also on a connection that was used before, where HTTP libraries like to repeat a DELETE."""
     with serving(lambda head: OK if head.startswith(b"GET") else answer) as server:
-        call = connect(urls=server.url, timeout=60 if answer else 0.5)
+        call = connect(urls=server.url, timeout=60 if answer else 0.5, idempotency_keys=False)
         call("get", "a")
         with pytest.raises(ringfort.Error) as failed:
             call("delete", "a", if_version="1")
@@ -231,8 +231,8 @@ def test_a_handshake_waits_while_others_complete(shared, tmp_path, connect, monk
     context.load_cert_chain(*make_cert(shared.dir, "ringfort://dev/role/site", tmp_path / "site"))
     waits_of, counts = ringfort._pool.BasePool._connect_waits, []
 
-    def beside_others(pool, url):
-        for check, seconds in enumerate(waits_of(pool, url)):
+    def beside_others(pool, url, timeout):
+        for check, seconds in enumerate(waits_of(pool, url, timeout)):
             pool._opened[url] += 1
             counts.append((pool._opened, pool._opened[url]))
             if check == 3 * ringfort._pool.CONNECT_CHECKS:

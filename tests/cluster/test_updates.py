@@ -210,7 +210,7 @@ def test_an_update_does_not_end_a_clients_stamps(four):
 
 def test_routing_clients_meet_at_one_node(four):
     before = [node.metric("ringfort_updates_total") for node in four.nodes]
-    with ringfort.Client(**options(four, route=True)) as store:
+    with ringfort.Client(**options(four, route=True, hedging=False)) as store:
         assert [store.incr("routed") for _ in range(10)] == list(range(1, 11))
     assert run(four, 'for (let i = 0; i < 9; i++) await store.incr("routed"); show(await store.incr("routed"));', route=True, hedging=False) == [20]
     assert sorted(node.metric("ringfort_updates_total") - was for node, was in zip(four.nodes, before, strict=True)) == [0, 0, 0, 20]
@@ -221,7 +221,7 @@ def test_clients_repeat_only_what_was_not_applied(four, tmp_path):
     """The last answer is a proxy's page."""
     answers = [(503, {}, {"retryable": True, "write_outcome": "not_applied"}), (504, {}, {"retryable": True, "write_outcome": "unknown"}),
                None, (200, {}, None)]
-    with answering(four, tmp_path, answers * 2) as (urls, asked), ringfort.Client(**options(four, urls=urls)) as store:
+    with answering(four, tmp_path, answers * 2) as (urls, asked), ringfort.Client(**options(four, urls=urls, idempotency_keys=False, hedging=False)) as store:
         for _ in range(3):
             with pytest.raises(ringfort.Error) as error:
                 store.incr("k")

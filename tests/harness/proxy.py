@@ -1,4 +1,5 @@
 """A proxy in front of a cluster, whose rule may drop, delay, double or answer each request."""
+import contextlib
 import dataclasses
 import http.client
 import http.server
@@ -114,3 +115,36 @@ class Proxy(http.server.ThreadingHTTPServer):
     def __exit__(self, *error):
         self.shutdown()
         self.server_close()
+
+
+class Doors(contextlib.ExitStack):
+    """A proxy in front of each node. A client chooses its node, so a fault strikes at the proxy that a request comes to."""
+
+    def __init__(self, cluster):
+        super().__init__()
+        self.proxies = [self.enter_context(Proxy(cluster, [node])) for node in cluster.nodes]
+        self.urls = [proxy.url for proxy in self.proxies]
+        self.hung, self.held, self.over, self.choosing = None, [], threading.Event(), threading.Lock()
+        self.callback(self.over.set)
+
+    def follow(self, rule):
+        """Also for probes."""
+        for proxy in self.proxies:
+            proxy.rule = proxy.probe_rule = rule
+
+    def hold(self, request):
+        """A rule that never answers."""
+        self.held.append(request)
+        self.over.wait()
+
+    def hang_at(self, is_cause, otherwise=Request.forward):
+        """The first proxy that gets such a request is `hung`, and answers nothing from then on."""
+        def rule(request):
+            with self.choosing:
+                if not self.hung and not is_probe(request.target) and request.route != "ring" and is_cause(request):
+                    self.hung = request.proxy
+            return self.hold(request) if request.proxy is self.hung else otherwise(request)
+        self.follow(rule)
+
+    def seen(self, method):
+        return [request for proxy in self.proxies for request in proxy.requests if request.method == method]

@@ -2,7 +2,7 @@
 from ._async import AsyncClient
 from ._feed import Change
 from ._lock import Lock
-from ._messages import Conflict, Error, Item, Locked, LockLost, Page, Refused, SiblingsError
+from ._messages import Conflict, DeadlineExceeded, Error, Item, Locked, LockLost, Page, Refused, SiblingsError
 from ._messages import Key as Key
 from ._messages import Value as Value
 from ._messages import _Siblings as _Siblings  # pickles of earlier releases name it
@@ -11,6 +11,7 @@ from ._methods import Modify as Modify
 from ._methods import Patch as Patch
 from ._sync import Client
 
-__all__ = ["Client", "AsyncClient", "Item", "Page", "Change", "Lock", "Error", "Conflict", "Refused", "Locked", "LockLost", "SiblingsError"]
-for _public in (Client, AsyncClient, Item, Error, Conflict, Refused, Locked, LockLost, SiblingsError):
+__all__ = ["Client", "AsyncClient", "Item", "Page", "Change", "Lock", "Error", "Conflict", "Refused", "Locked", "LockLost", "SiblingsError",
+           "DeadlineExceeded"]
+for _public in (Client, AsyncClient, Item, Error, Conflict, Refused, Locked, LockLost, SiblingsError, DeadlineExceeded):
     _public.__module__ = __name__  # for tracebacks, and pickles that earlier releases can read

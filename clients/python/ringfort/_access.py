@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import pathlib
+import random
 import re
 import ssl
 from collections.abc import Sequence
@@ -15,14 +16,21 @@ def _variable(name: str) -> str | None:
     return os.environ.get(f"RINGFORT_{name}") or None
 
 
-def url_list(urls: str | Sequence[str] | None) -> list[str]:
-    """Takes lists apart at commas and white space, and removes closing slashes."""
-    if urls is None:
-        urls = _variable("URL") or "https://127.0.0.1:7443"
+def _split(urls: str | Sequence[str]) -> list[str]:
+    """Takes lists apart at commas and white space, and removes closing slashes. The order is random, which spreads the clients."""
     found = re.findall(r"[^,\s]+", urls if isinstance(urls, str) else ",".join(map(str, urls)))
     if not found or not all(re.match(r"(?i)https?://[^/]", url) for url in found):
         raise ValueError("the URLs of nodes look like https://host:7443")  # not quoted: it may be a token in the wrong place
-    return [url.rstrip("/") for url in found]
+    return list(dict.fromkeys(url.rstrip("/") for url in random.sample(found, len(found))))
+
+
+def url_list(urls: str | Sequence[str] | None) -> list[str]:
+    """RINGFORT_URLS counts only if it has RINGFORT_URL, which then comes first. Otherwise it may be left over from another cluster."""
+    if urls is not None:
+        return _split(urls)
+    first = _split(_variable("URL") or _variable("URLS") or "https://127.0.0.1:7443")
+    others = _split(_variable("URLS") or first)
+    return list(dict.fromkeys(first + others)) if set(first) <= set(others) else first
 
 
 def _existing(what: str, path: Path) -> str:

@@ -2,18 +2,20 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import ssl
 import sys
 import time
 from collections.abc import AsyncIterator, Iterable
 from typing import TYPE_CHECKING, Any, Optional, Union
 
+from ._asyncio import AsyncPool
+from ._call import Call
 from ._feed import Change
-from ._http import Response, TransportError
+from ._http import Response
 from ._lock import Lock
 from ._messages import Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
-from ._methods import NO_RESPONSE, Duration, Modify, Patch, _condition, _deadline, _Listing, _Methods, _Tries
-from ._pool import AsyncPool
+from ._methods import NO_RESPONSE, Duration, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
 
 if TYPE_CHECKING:
     from ._trio import TrioPool
@@ -56,34 +58,26 @@ class AsyncClient(_Methods):
             self._trio_pool.close()
         await self._current_pool().sleep(0)  # asyncio closes the sockets in its next pass
 
-    async def _send(self, request: Request) -> Response:
-        pool, tries = self._current_pool(), _Tries(request, self._tries)
-        for attempt in range(tries.most):
-            url, began = self._target(request, tries), time.monotonic()
-            response: Optional[Response] = None
-            try:
-                response = await pool.send(url, self._encode(url, request), min(self._timeout, request.timeout) + request.wait_s)
-                if self._is_final(request, response, attempt, began):
-                    return tries.end(response)
-                tries.add_response(response)
-            except TransportError as error:
-                tries.add_error(error)
-            rest = self._rest(url, attempt, response)
-            if attempt + 1 == tries.most or not tries.may_go_on():
-                break
-            await pool.sleep(rest)
-        return tries.end()
+    async def _send(self, request: Request, deadline: float) -> Response:
+        pool = self._current_pool()
+        call = Call(self, pool, request, deadline)
+        try:
+            while (response := call.advance()) is None:
+                await pool.wait(call.open, call.due)
+            return response
+        finally:
+            call.close()
 
-    async def _run(self, steps: Steps[T]) -> T:
+    async def _run(self, steps: Steps[T], deadline: float = math.inf) -> T:
         try:
             request = next(steps)
             while True:
                 if isinstance(request, Pause):
-                    await self._current_pool().sleep(request.seconds)
+                    await self._current_pool().sleep(_pause_s(request, deadline))
                     request = steps.send(NO_RESPONSE)
                     continue
                 try:
-                    response = await self._send(request)
+                    response = await self._send(request, deadline)
                 except Error as error:
                     request = steps.throw(error)
                 else:
@@ -92,91 +86,113 @@ class AsyncClient(_Methods):
             result: T = end.value
             return result
 
-    async def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None,
-                  if_version: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None,
-                  idempotency_key: Optional[str] = None) -> Item:
+    async def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None, if_version: Optional[str] = None,
+                  w: Optional[int] = None, *, table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
+                  deadline: Optional[Duration] = None) -> Item:
         """Stores a value, and returns the item with its new version. See `Client.put`."""
-        return await self._run(self._put(table, key, value, ttl, context, _condition(if_version), w, idempotency_key))
+        return await self._run(self._put(table, key, value, ttl, context, _condition(if_version, if_exists), w, idempotency_key), _deadline(deadline))
 
-    async def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None) -> Optional[Item]:
+    async def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None,
+                  deadline: Optional[Duration] = None) -> Optional[Item]:
         """Returns the item, or None if there is none. See `Client.get`."""
-        return await self._run(self._get(table, key, consistency))
+        return await self._run(self._get(table, key, consistency), _deadline(deadline))
 
-    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None,
-                     *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> None:
+    async def put_json(self, key: Key, value: Any, ttl: Optional[Duration] = None, context: Optional[str] = None, if_version: Optional[str] = None,
+                       w: Optional[int] = None, *, table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
+                       deadline: Optional[Duration] = None) -> Item:
+        """Stores the value as JSON. The arguments are those of `put`."""
+        return await self.put(key, _json(value), ttl, context, if_version, w, table=table, idempotency_key=idempotency_key, if_exists=if_exists,
+                              deadline=deadline)
+
+    async def get_json(self, key: Key, consistency: Optional[str] = None, *, default: Any = None, table: Optional[str] = None,
+                       deadline: Optional[Duration] = None) -> Any:
+        """Returns the value parsed as JSON, or `default` if there is no item. If you need the version too, use `get` and `Item.json`."""
+        item = await self.get(key, consistency, table=table, deadline=deadline)
+        return default if item is None else item.json()
+
+    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None, *,
+                     table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
+                     deadline: Optional[Duration] = None) -> None:
         """Deletes the item, if there is one. The other arguments are those of `put`."""
-        await self._run(self._delete(table, key, context, _condition(if_version), w, idempotency_key))
+        await self._run(self._delete(table, key, context, _condition(if_version, if_exists), w, idempotency_key), _deadline(deadline))
 
-    async def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100) -> Item:
+    async def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100,
+                     deadline: Optional[Duration] = None) -> Item:
         """Replaces the value by change(value), again until nobody else was faster. See `Client.update`."""
-        return await self._run(self._update(table, key, change, ttl, tries))
+        return await self._run(self._update(table, key, change, ttl, tries), _deadline(deadline))
 
     async def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
-                    if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None) -> Optional[bytes]:
+                    if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None, idempotency_key: Optional[str] = None,
+                    if_exists: bool = False, deadline: Optional[Duration] = None) -> Optional[bytes]:
         """Changes the item atomically, and returns its new value; None if it has none. See `Client.patch`."""
-        return await self._run(self._apply(table, key, patch, ttl, new_ttl, if_version, returns))
+        return await self._run(self._apply(table, key, patch, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns), _deadline(deadline))
 
     async def incr(self, key: Key, by: int = 1, *, path: str = "", min: Optional[int] = None, max: Optional[int] = None,
-                   ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, table: Optional[str] = None) -> int:
+                   ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, table: Optional[str] = None,
+                   idempotency_key: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
         """Adds to a number atomically, and returns the result. A missing number counts as 0. See `Client.incr`."""
-        return await self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl))
+        return await self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl, idempotency_key),
+                               _deadline(deadline))
 
-    async def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None) -> bool:
+    async def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> bool:
         """Gives the item a new time to live, and keeps its value. False: there is no item. See `Client.touch`."""
-        return await self._run(self._touch(table, key, ttl))
+        return await self._run(self._touch(table, key, ttl), _deadline(deadline))
 
-    async def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None) -> AsyncIterator[Optional[Item]]:
+    async def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None,
+                    deadline: Optional[Duration] = None) -> AsyncIterator[Optional[Item]]:
         """The item, and then again whenever it has changed; None: there is none. Of quick changes the last one is seen.
 
         With `timeout`, the iteration ends after so long."""
         after: Optional[str] = None
-        deadline = _deadline(timeout)
-        while after is None or time.monotonic() < deadline:
-            items, after = await self._run(self._next(table, key, after, deadline))
+        until, due = _deadline(timeout), _deadline(deadline)
+        while after is None or time.monotonic() < until:
+            items, after = await self._run(self._next(table, key, after, until), due)
             for item in items:
                 yield item
 
-    async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None,
-                    *, table: Optional[str] = None, idempotency_key: Optional[str] = None) -> list[Union[Item, Error]]:
+    async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None, *, table: Optional[str] = None,
+                    idempotency_key: Optional[str] = None, deadline: Optional[Duration] = None) -> list[Union[Item, Error]]:
         """Up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
-        return await self._run(self._batch(table, operations, consistency, idempotency_key))
+        return await self._run(self._batch(table, operations, consistency, idempotency_key), _deadline(deadline))
 
-    async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
-                    reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None) -> AsyncIterator[Item]:
+    async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
+                    limit: Optional[int] = None, table: Optional[str] = None, deadline: Optional[Duration] = None) -> AsyncIterator[Item]:
         """The items whose keys begin with `prefix`. See `Client.items`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        due = _deadline(deadline)
         while listing.left != 0:
-            for item in await self._run(self._page(listing)):
+            for item in await self._run(self._page(listing), due):
                 yield item
 
     async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
-                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None,
-                          timeout: Optional[Duration] = None) -> AsyncIterator[list[Item]]:
+                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None, timeout: Optional[Duration] = None,
+                          deadline: Optional[Duration] = None) -> AsyncIterator[list[Item]]:
         """What `items` finds, as a list, and then again whenever that has changed. See `Client.watch_items`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
-        deadline = _deadline(timeout)
-        while (items := await self._run(self._changed_page(listing, deadline))) is not None:
+        until, due = _deadline(timeout), _deadline(deadline)
+        while (items := await self._run(self._changed_page(listing, until), due)) is not None:
             yield items
 
     async def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None) -> Page:
+                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
         """One page of what `items` finds, and the cursor of the next one. See `Client.page`."""
-        return await self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor))
+        return await self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor), _deadline(deadline))
 
-    async def delete_prefix(self, prefix: Key, *, table: Optional[str] = None) -> int:
+    async def delete_prefix(self, prefix: Key, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. See `Client.delete_prefix`."""
-        return await self._run(self._delete_prefix(table, prefix))
+        return await self._run(self._delete_prefix(table, prefix), _deadline(deadline))
 
-    async def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True,
-                      table: Optional[str] = None) -> AsyncIterator[Change]:
+    async def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True, table: Optional[str] = None,
+                      deadline: Optional[Duration] = None) -> AsyncIterator[Change]:
         """The last state of every key that changes, at least once. See `Client.changes`."""
-        feed = self._feed(table, prefix, cursor, follow)
+        feed, due = self._feed(table, prefix, cursor, follow), _deadline(deadline)
         while not feed.has_ended:
-            for change in await self._run(feed.step()):
+            for change in await self._run(feed.step(), due):
                 yield change
 
     @contextlib.asynccontextmanager
-    async def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None) -> AsyncIterator[Lock]:
+    async def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None,
+                   deadline: Optional[Duration] = None) -> AsyncIterator[Lock]:
         """Holds a lock for an `async with` block. A task renews it, so the block must not keep the event loop busy. See `Client.lock`."""
         lock, pool = self._lock(table, key, ttl), self._current_pool()
 
@@ -186,18 +202,22 @@ class AsyncClient(_Methods):
                 await self._run(lock._renew())
 
         try:
-            await self._run(lock._acquire(_deadline(wait)))
-            with pool.beside(keep):
+            await self._run(lock._acquire(_deadline(wait)), _deadline(deadline))
+            stop_keeping = pool.spawn(keep)
+            try:
                 yield lock
+            finally:
+                stop_keeping()
             lock.check()
         finally:
-            with pool.shielded():
-                await self._run(lock._release())
+            await pool.finish(self._run(lock._release(), _deadline(lock._release_s())))
+        if lock._is_lost:
+            raise lock._loss()
 
-    async def create_table(self, name: str, **settings: Any) -> bool:
+    async def create_table(self, name: str, *, deadline: Optional[Duration] = None, **settings: Any) -> bool:
         """Makes a table. False: there is one already. See `Client.create_table`."""
-        return await self._run(self._create_table(name, settings))
+        return await self._run(self._create_table(name, settings), _deadline(deadline))
 
-    async def drop_table(self, name: str) -> bool:
+    async def drop_table(self, name: str, *, deadline: Optional[Duration] = None) -> bool:
         """Drops a table with all its items. False: there is none."""
-        return await self._run(self._drop_table(name))
+        return await self._run(self._drop_table(name), _deadline(deadline))

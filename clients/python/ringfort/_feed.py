@@ -12,12 +12,14 @@ import urllib.parse
 from collections.abc import Callable
 from typing import Any, Literal
 
-from ._messages import Error, Item, Key, Pause, Request, Steps, _checked, _item, _key, _key_of, _passes, _some
+from ._http import Response
+from ._messages import DeadlineExceeded, Error, Item, Key, Pause, Request, Steps, _checked, _item, _key, _key_of, _passes, _some
 
 REST_S = 0.2  # between rounds that leave nothing to read
 RING_S = 1  # for which the members are taken as known
 CURSOR_S = 5  # between cursors without a change: the logs go on for other tables
 OUTAGE_S = 1  # at most, between the tries during an outage
+SILENT_S = (1, 5)  # a member whose log has taken so long to fail is left out for so long
 BATCH_MAX = 512
 KNOWN_BYTES = 16 << 20  # of each of the two generations of remembered keys
 ENTRY_BYTES = 200  # that such a key takes besides its text
@@ -91,13 +93,14 @@ class _Known:
 
 
 class Feed:
-    def __init__(self, table: str, prefix: bytes, cursor: str | None, follows: bool, take_ring: Callable[[dict[str, Any]], None],
+    def __init__(self, table: str, prefix: bytes, cursor: str | None, follows: bool, take_ring: Callable[[str, Response], None],
                  is_closed: Callable[[], bool]) -> None:
         self._table, self._prefix, self._follows, self._take_ring, self._is_closed = table, prefix, follows, take_ring, is_closed
         self._path = f"/api/v1/tables/{urllib.parse.quote(table, safe='')}"
         self._cursor, self._known = _Cursor(prefix, cursor), _Known()
         self._members: list[dict[str, Any]] = []  # without those that have left
         self._n_replicas, self._ring_due, self._cursor_due = 0, 0.0, 0.0
+        self._silent_until: dict[str, float] = {}  # by the id of a member
         self._page: dict[str, Any] | None = None  # during a listing: the parameters of its next page
         self._wanted: dict[Key, bool] = {}  # False: a read of all replicas has failed
         self._batch_max = BATCH_MAX
@@ -120,16 +123,20 @@ class Feed:
             yield from self._read_ring()
             return (yield from self._read_logs() if self._cursor.table_id else self._begin_listing())
         except Error as error:
-            if not self._members or not _passes(error) or self._is_closed():
+            if not self._members or not _passes(error) or self._is_closed() or isinstance(error, DeadlineExceeded):
                 raise
             yield Pause(random.uniform(0, OUTAGE_S))
             return []
 
+    def _request(self, *parts: Any, **more: Any) -> Request:
+        return dataclasses.replace(Request(*parts, **more), table=self._table, key=self._prefix, is_long=True, is_of_feed=True)
+
     def _read_ring(self) -> Steps[None]:
         """A new member holds the horizon where it is, until it was read to its end."""
         if time.monotonic() >= self._ring_due:
-            ring = _checked((yield Request("GET", "/api/v1/ring", {"table": self._table})))
-            self._take_ring(ring)
+            response = yield Request("GET", "/api/v1/ring", {"table": self._table}, table=self._table, key=self._prefix)
+            ring = _checked(response)
+            self._take_ring(self._table, response)
             self._members = [member for member in ring["nodes"] if member["state"] != "left"]
             self._n_replicas, self._ring_due = ring["n"], time.monotonic() + RING_S
             self._local_to = ring.get("local_to", "")
@@ -139,15 +146,18 @@ class Feed:
 
     def _read_log(self, member: dict[str, Any], position: str, horizon: int) -> Steps[dict[str, Any] | None]:
         """None: the member cannot answer now, which holds nothing up. It may not know a new table yet."""
-        if not member["alive"]:
+        began = time.monotonic()
+        if not member["alive"] or began < self._silent_until.get(member["id"], 0):
             return None
         params = _some(member=member["name"], position=position or None, prefix=self._prefix, newer_than=horizon)
         try:
-            page = _checked((yield Request("GET", f"{self._path}/log", params, tries=2)))
+            page = _checked((yield self._request("GET", f"{self._path}/log", params, tries=2)))
         except Error as error:
-            if self._is_closed():
+            if self._is_closed() or isinstance(error, DeadlineExceeded):
                 raise
             if _passes(error) or error.status >= 500 or error.code in ("RF-TABLE-NOT-FOUND", "RF-NODE-NOT-FOUND"):
+                if time.monotonic() - began >= SILENT_S[0]:
+                    self._silent_until[member["id"]] = time.monotonic() + SILENT_S[1]
                 return None
             is_old = error.code == "RF-ROUTE-NOT-FOUND"
             why = "it, or the node that was asked, runs a release without a change log" if is_old else error.problem.get("detail")
@@ -173,7 +183,7 @@ class Feed:
 
     def _list(self) -> Steps[list[Change]]:
         params = self._page or {}
-        page = _checked((yield Request("GET", f"{self._path}/items", params)))
+        page = _checked((yield self._request("GET", f"{self._path}/items", params)))
         lines = [Change("item", item.key, item) for item in map(_item, page["items"])]
         if "cursor" in page:
             params["cursor"] = page["cursor"]
@@ -213,7 +223,7 @@ class Feed:
         keys = list(itertools.islice(self._wanted, self._batch_max))
         asks: dict[bool, dict[str, Any]] = {True: {"r": self._n_replicas}, False: {"consistency": "strong"}}
         reads = [{"op": "get", **_key(key), **asks[self._wanted[key]]} for key in keys]
-        response = yield Request("POST", "/api/v1/batch", json={"table": self._table, "operations": reads}, is_repeatable=True)
+        response = yield self._request("POST", "/api/v1/batch", json={"table": self._table, "operations": reads}, is_repeatable=True)
         if response.status_code == 413 and len(keys) > 1:
             self._batch_max = len(keys) // 2
             return []

@@ -7,7 +7,9 @@ import base64
 import dataclasses
 import functools
 import json
+import time
 import urllib.parse
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import httptools
@@ -44,6 +46,12 @@ def origin(url: str) -> Origin:
     return Origin(tls, host, parts.port or (443 if tls else 80), urllib.parse.quote(parts.path, safe="/%:@!$&'()*+,;="), headers)
 
 
+def _quote(value: Any) -> str:
+    if type(value) is str and value.isalnum() and value.isascii():
+        return value
+    return urllib.parse.quote_from_bytes(value if isinstance(value, bytes) else str(value).encode(), safe="")
+
+
 def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, headers: dict[str, str]) -> bytes:
     """A request as it is sent. `body` becomes JSON, unless it is None or bytes."""
     node = origin(url)
@@ -54,8 +62,7 @@ def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, 
     if body is not None:
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
         headers.update({"Content-Type": "application/json", "Content-Length": str(len(content))})
-    query = "&".join([f"{name}={urllib.parse.quote(value if isinstance(value, bytes) else str(value).encode(), safe='')}"
-                      for name, value in params.items()])
+    query = "&".join([f"{name}={_quote(value)}" for name, value in params.items()])
     lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
     return f"{method} {node.path}{path}{'?' if query else ''}{query} HTTP/1.1\r\n{lines}\r\n".encode() + content
 
@@ -65,7 +72,9 @@ class Response:
     status_code: int
     headers: dict[bytes, bytes]  # names in lower case
     content: bytes
-    in_doubt: bool = False  # an earlier try of its request may have been applied
+    in_doubt: bool = False  # another try of its request may have been applied
+    url: str = ""  # of the node
+    body: dict[str, Any] = dataclasses.field(default_factory=dict)  # see `judge`
 
     def header(self, name: str) -> str:
         """The value, or "" if there is no such header."""
@@ -85,6 +94,11 @@ class Reader:
         self._status, self._head_bytes = 0, 0
         self._headers: dict[bytes, bytes] = {}
         self._parts: list[bytes] = []
+
+    @property
+    def has_begun(self) -> bool:
+        """Is the body of a response on its way?"""
+        return self._status != 0
 
     def feed(self, data: bytes) -> Response | None:
         """Returns the response once it is complete. No data means that the connection has ended."""
@@ -123,3 +137,21 @@ class Reader:
             self._response = Response(self._status, self._headers, b"".join(self._parts))
             self.reusable = self._parser.should_keep_alive()
         self._reset()
+
+
+class Try:
+    """One request to one node. It fails when the node is silent for `timeout` seconds."""
+
+    outcome: Response | TransportError | None = None  # once it has ended
+    reader: Reader | None = None  # of its connection, once it has one
+    work: Any = None  # these two belong to the pool
+    wait: Any = None
+
+    def __init__(self, url: str, timeout: float, before_sending: Callable[[Try], None] = lambda _: None) -> None:
+        self.url, self.timeout, self.before_sending, self.began = url, timeout, before_sending, time.monotonic()
+        self.cancel: Callable[[], object] = lambda: None
+
+    @property
+    def is_sent(self) -> bool:
+        """May the node have got it?"""
+        return self.reader is not None

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import os
 import time
 import uuid
 from typing import Protocol
 
-from ._messages import Conflict, Error, Item, Key, Locked, LockLost, Request, Steps, T
+from ._clock import Moment
+from ._messages import Conflict, DeadlineExceeded, Error, Item, Key, Locked, LockLost, Request, Steps, T
 
 CLOCKS_S = 0.5  # by which the clocks of the nodes may differ: the default of clock.max_ahead
 RETRY_S = 0.1  # after a write that has failed
+LOOK_S = 1  # between looks at the clocks, since a timer stands still while the machine sleeps
+TIDY_S = 2  # at least, for the release
 TRIES = 3  # to settle an unknown outcome, when nobody wants to wait
 
 
@@ -51,30 +55,45 @@ class Lock:
         self._ttl, self._item, self._token = ttl, item, uuid.uuid4().hex.encode()
         self._version = ""  # of the item, as far as it is known to be this lock's
         self._may_exist = False  # a write may have taken effect
-        self._sent = self._until = 0.0  # of the last write that has succeeded
+        self._is_writing = False  # and so it stays if the write is cancelled
+        self._lease = Moment(), 0.0  # when the last write was sent that has succeeded, and the seconds that it was granted
+        self._pid, self._is_lost, self._is_released = os.getpid(), False, False
+
+    def _left_s(self) -> float:
+        sent, granted_s = self._lease
+        return granted_s - CLOCKS_S - sent.age()
 
     @property
     def held(self) -> bool:
-        """Is it certain that nobody else has had the lock since it was taken?"""
-        return time.monotonic() < self._until
+        """Is it certain that nobody else has had the lock since it was taken? It is never held in the child of a fork."""
+        if not self._is_released and (self._left_s() <= 0 or self._pid != os.getpid()):
+            self._is_lost = True
+        return not self._is_lost and not self._is_released
 
     def check(self) -> None:
         """Raises `LockLost` unless the lock is `held`."""
         if not self.held:
-            raise LockLost(412, {"code": "RF-LOCK-LOST", "detail": f"the lock {self.key!r} could not be renewed in time"})
+            raise self._loss()
+
+    def _loss(self) -> LockLost:
+        why = "could not be renewed in time, or was taken away" if self._pid == os.getpid() else "belongs to the parent process"
+        return LockLost(412, {"code": "RF-LOCK-LOST", "detail": f"the lock {self.key!r} {why}"})
 
     def _write(self, version: str) -> Steps[bool]:
         """False: the item has another version, or may have now."""
-        sent, existed, self._may_exist = time.monotonic(), self._may_exist, True
+        sent, existed, self._may_exist, self._is_writing = Moment(), self._may_exist, True, True
         try:
-            self._version = (yield from self._item.put(self._token, self._ttl, version)).version
+            item = yield from self._item.put(self._token, self._ttl, version)
         except Error as error:
             self._may_exist = existed or error.write_outcome == "unknown"
+            self._is_writing = isinstance(error, DeadlineExceeded)
             if isinstance(error, Conflict) or error.write_outcome == "unknown":
                 return False
             raise
+        self._version, self._is_writing = item.version, False
         if not self.fence or self.held:  # a lock that was lost stays lost
-            self._sent, self._until = sent, sent + self._ttl - CLOCKS_S
+            granted_s = (item.expires_at - item.timestamp) / 1000 if item.expires_at else self._ttl  # a table's max_ttl shortens it
+            self._lease = sent, min(self._ttl, granted_s)
         return True
 
     def _read(self) -> Steps[Item | None]:
@@ -86,7 +105,7 @@ class Lock:
     def _acquire(self, deadline: float) -> Steps[None]:
         """After an unknown outcome, the item that turns out to be this lock's is written again: only then its expiry is known."""
         late_tries = TRIES
-        while not ((yield from self._write(self._version)) and self.held):
+        while not ((yield from self._write(self._version)) and self._left_s() > 0):
             other = yield from self._read()
             while other and time.monotonic() < deadline:
                 yield from self._item.wait(other.version, deadline)
@@ -96,28 +115,45 @@ class Lock:
                 raise Locked(412, {"code": "RF-LOCKED", "detail": f"the lock {self.key!r} was not free in time"})
         self.fence = int(self._version.partition("-")[0], 16)  # the time of the version, which is above that of every earlier one
 
+    def _renewal_in_s(self) -> float:
+        sent, granted_s = self._lease
+        return granted_s / 3 - sent.age()
+
     def _rest_s(self) -> float:
-        return max(RETRY_S, self._sent + self._ttl / 3 - time.monotonic())
+        return min(max(RETRY_S, self._renewal_in_s()), LOOK_S)
 
     def _renew(self) -> Steps[None]:
         version = self._version  # another thread may be releasing the lock
-        timeout = max(1, self._ttl / 4)  # a node that hangs must leave time to ask another one
+        timeout = max(1, self._lease[1] / 4)  # a node that hangs must leave time to ask another one
         with contextlib.suppress(Error):
-            if version and self.held and not (yield from _within(timeout, self._write(version))):
+            if version and self.held and self._renewal_in_s() <= 0 and not (yield from _within(timeout, self._write(version))):
                 yield from _within(timeout, self._read())
-                self._until = self._until if self._version else 0
+                if not self._version and not self._is_released:
+                    self._is_lost = True
+
+    def _release_s(self) -> float:
+        """How long the release may take. There is no point in trying beyond the expiry."""
+        return max(TIDY_S, self._left_s())
 
     def _release(self) -> Steps[None]:
-        """If this fails, the item expires."""
-        self._until = 0
-        for _ in range(TRIES + 1 if self._may_exist else 0):  # a renewal that is still on its way may fail one
+        """If this fails, the item expires. If it is gone too early, the lock was lost, whatever the clocks say."""
+        self._is_released, may_have_deleted = True, False
+        if not self._may_exist or self._pid != os.getpid():
+            return
+        if self._is_writing and not self.fence:  # that write would take the lock after a read has found nothing
+            with contextlib.suppress(Error):
+                yield from self._write(self._version)
+        for _ in range(TRIES + 1):  # a renewal that is still on its way may fail one
             try:
                 if not self._version:
                     yield from self._read()
                 if version := self._version:
                     yield from self._item.delete(version)
+                elif not may_have_deleted and self._left_s() > 0:
+                    self._is_lost = True
                 return
             except Error as error:
                 if not isinstance(error, Conflict) and error.write_outcome != "unknown":
                     return
+                may_have_deleted |= error.write_outcome == "unknown"
                 self._version = ""

@@ -2,11 +2,12 @@
 from __future__ import annotations
 
 import base64
+import binascii
 import dataclasses
 import json
 import math
 import re
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Hashable, Sequence
 from typing import Any, NamedTuple, TypeVar, Union
 
 from ._http import Response
@@ -15,6 +16,8 @@ Key = Union[str, bytes]
 Value = Union[str, bytes, bytearray, memoryview]  # text is stored as UTF-8
 T = TypeVar("T")
 Steps = Generator[Union["Request", "Pause"], Response, T]  # what a method needs done; `Client` and `AsyncClient` carry it out
+# By the end of a route's path: a node's successful answer has one of these members.
+MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "log": ("changes",), "ring": ("nodes",)}
 
 
 class Pause(NamedTuple):
@@ -28,8 +31,8 @@ def _printable(text: str) -> str:
 
 
 class Error(Exception):
-    """A request has failed. `write_outcome` is "not_applied" or "unknown" for writes. `status` is 0 when no node has answered.
-    `code` names the error, and `problem` is the server's whole answer."""
+    """A request has failed. `write_outcome` is "not_applied" or "unknown" for writes, or "applied" if only the answer is lost.
+    `status` is 0 when no node has answered. `code` names the error, and `problem` is the server's whole answer."""
 
     def __init__(self, status: int, problem: dict[str, Any]) -> None:
         fields = problem.get("errors")
@@ -42,6 +45,10 @@ class Error(Exception):
     def __reduce__(self) -> tuple[Any, ...]:
         """An exception is copied and pickled by its message, which this constructor does not take."""
         return type(self), (self.status, self.problem), vars(self)
+
+
+class DeadlineExceeded(Error):
+    """The `deadline` of the call has passed."""
 
 
 class Conflict(Error):
@@ -76,6 +83,10 @@ class Item:
     context: str | None = None
     siblings: tuple[bytes, ...] = ()  # all values, when there are several
 
+    def json(self) -> Any:
+        """The value, parsed as JSON."""
+        return json.loads(self.value)
+
 
 class _Siblings(Item):
     """An item with several values. Whoever took one value for it and wrote that back with the context would delete the others."""
@@ -103,18 +114,25 @@ class Page(NamedTuple):
     cursor: str | None
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass
 class Request:
     method: str
     path: str
     params: dict[str, Any] = dataclasses.field(default_factory=dict)
     json: Any = None
     headers: dict[str, str] = dataclasses.field(default_factory=dict)
-    nodes: Sequence[str] = ()  # URLs that are tried first
+    table: str = ""
+    key: Key = ""  # or the lowest one that it asks for
+    nodes: list[str] = dataclasses.field(default_factory=list)  # URLs that are tried first
+    replicas: Sequence[str] = ()  # names of the nodes that should have the key
     wait_s: float = 0  # the answer may come so much later
     prepares_write: bool = False  # if it fails, that write has not been sent
     may_stamp: bool = False  # it gets a Ringfort-Stamp if the client has a time
     is_repeatable: bool = False  # it does no harm twice, whatever its method
+    goes_alone: bool = False  # but not twice at the same time
+    is_long: bool = False  # a node that is well may take long for it
+    is_of_feed: bool = False
+    deadline: float = math.inf  # by the monotonic clock, beside that of the call
     tries: int | None = None  # at most; default: the client's
     timeout: float = math.inf  # likewise
 
@@ -122,6 +140,20 @@ class Request:
     def once(self) -> bool:
         """Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition."""
         return self.method != "GET" and not self.is_repeatable and "Idempotency-Key" not in self.headers
+
+    @property
+    def may_overlap(self) -> bool:
+        return not self.once and not self.goes_alone
+
+    @property
+    def needs_agreement(self) -> bool:
+        """Is it an update, or a write with a condition?"""
+        return self.method == "PATCH" or "If-Match" in self.headers or "If-None-Match" in self.headers
+
+    @property
+    def kind(self) -> Hashable:
+        """Requests of one kind take about equally long."""
+        return self.table, self.path, self.method == "GET", self.needs_agreement, self.params.get("consistency")
 
 
 def _bytes(given: Value) -> bytes:
@@ -150,30 +182,44 @@ def _item(body: dict[str, Any], key: Key | None = None) -> Item:
     values = tuple(base64.b64decode(one["value"]) for one in siblings) if isinstance(siblings, list) else ()
     kind = _Siblings if values else Item
     value = "" if body.get("merged") else body.get("value", "")  # what was written there is a change, and not the value
-    return kind(key, base64.b64decode(value), body.get("version", ""), body.get("timestamp", 0),
+    return kind(key, binascii.a2b_base64(value), body.get("version", ""), body.get("timestamp", 0),
                 body.get("expires_at"), body.get("context"), values)
 
 
-def _body(response: Response) -> dict[str, Any]:
-    """What is no JSON comes from a proxy, which may have passed the request on."""
+def judge(request: Request, response: Response) -> bool:
+    """Is it a node's answer? Gives the response its `body`. Nodes have no header of their own, so the shape has to tell.
+    Anything else comes from a gateway, which may have passed the request on."""
+    status = response.status_code
+    if status == 304 and request.wait_s:
+        return True
+    if request.method == "PATCH" and status < 400:
+        if (status == 200 and response.header("Content-Type") == "application/octet-stream") or (status == 204 and response.header("Ringfort-Replicas")):
+            return True
+    elif isinstance(body := _parsed(response.content), dict):
+        marks = ("state",) if request.path.startswith("/admin/") else MARKS[request.path.rpartition("/")[2]]
+        if str(body.get("code")).startswith("RF-") if status >= 400 else not body.keys().isdisjoint(marks):
+            response.body = body
+            return True
+    response.body = {"detail": response.content[:200].decode(errors="replace") or "an empty answer", "retryable": status in (429, 502, 503, 504),
+                     "write_outcome": "unknown"}
+    return False
+
+
+def _parsed(content: bytes) -> Any:
     try:
-        body = json.loads(response.content)
+        return json.loads(content.decode())
     except ValueError:
-        body = None
-    if isinstance(body, dict):
-        return body
-    return {"detail": response.content.decode(errors="replace")[:200] or "an empty answer", "retryable": response.status_code in (429, 502, 503, 504),
-            "write_outcome": "unknown"}
+        return None
 
 
 def _error(response: Response, status: int, problem: dict[str, Any]) -> Error:
-    if problem.get("write_outcome") and response.in_doubt:
+    if response.in_doubt and problem.get("write_outcome", "not_applied" if problem is response.body else None) == "not_applied":
         problem = {**problem, "write_outcome": "unknown"}
-    return (Conflict if status == 412 else Refused if problem.get("code") == "RF-UPDATE-REFUSED" else Error)(status, problem)
+    return (Conflict if status == 412 and "code" in problem else Refused if problem.get("code") == "RF-UPDATE-REFUSED" else Error)(status, problem)
 
 
 def _checked(response: Response) -> dict[str, Any]:
-    body = _body(response)
+    body = response.body
     if response.status_code >= 400 or "retryable" in body:
         raise _error(response, response.status_code, body)
     return body

@@ -11,15 +11,17 @@ import ssl
 import time
 import urllib.parse
 import uuid
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Optional, Union
 
 from ._access import Path, authorization, tls_context, url_list
+from ._clock import Moment
 from ._feed import Feed
-from ._http import ConnectError, Response, TransportError, encode
+from ._http import Response, encode
 from ._lock import Lock
-from ._messages import Conflict, Error, Item, Key, Page, Pause, Request, Steps, Value, _base64, _body, _bytes, _checked, _error, _item, _key, _some
-from ._ring import Ring
+from ._messages import Conflict, DeadlineExceeded, Error, Item, Key, Page, Pause, Request, Steps, Value, _base64, _bytes, _checked, _error, _item, _key, _some
+from ._nodes import Nodes
+from ._routes import Routes
 from ._stamps import Stamps, may_fall_back, may_stamp
 
 Duration = Union[float, datetime.timedelta]  # a number counts seconds
@@ -29,9 +31,10 @@ Modify = Callable[[Optional[bytes]], Value]
 PAGE_MAX = 1000  # items
 WAIT_S = 30  # for one request of `watch`
 TIMEOUT_MAX_S = 2e6  # sockets take no more
-AVOID_S = 5.0  # for which a node that did not answer is asked last
-RING_S = 60.0  # after which the ring is read again: it says which nodes are alive
+GRACE_S = 2  # for the answer to the last request of a watch
+KEYLESS_S = 60  # for which updates and conditions get no key after a node has refused one
 UPDATE_PAUSE_S = (0.004, 0.25)  # the first and the last bound of the pause between the tries of `update`
+BATCH_SHORT = 16  # operations that take about as long as one
 DELETES_MAX = 250  # in one batch of `delete_prefix`
 NO_RESPONSE = Response(0, {}, b"")  # to a pause
 
@@ -47,11 +50,11 @@ def _ttl(ttl: Optional[Duration]) -> Optional[float]:
     return math.ceil(_seconds(ttl)) if isinstance(ttl, (float, datetime.timedelta)) else ttl
 
 
-def _urls_of(nodes: Iterable[dict[str, Any]]) -> list[str]:
-    return [f"https://{node['client']}" for node in nodes if node["alive"]]
-
-
-def _condition(version: Optional[str]) -> dict[str, str]:
+def _condition(version: Optional[str], exists: bool = False) -> dict[str, str]:
+    if exists and version is not None:
+        raise ValueError("give if_version or if_exists, not both")
+    if exists:
+        return {"If-Match": "*"}
     if version is not None and not isinstance(version, str):
         raise TypeError(f'if_version is a version, or "" for an item that must not exist, not {type(version).__name__}')
     return {} if version is None else {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
@@ -65,7 +68,22 @@ def _idempotency(wanted: bool, own: Optional[str], *writes: dict[str, Any]) -> d
 
 
 def _deadline(timeout: Optional[Duration]) -> float:
+    if timeout is not None and math.isnan(_seconds(timeout)):
+        raise ValueError("a deadline or timeout is a number of seconds, not nan")
     return math.inf if timeout is None else time.monotonic() + _seconds(timeout)
+
+
+def _pause_s(pause: Pause, deadline: float) -> float:
+    return max(0, min(pause.seconds, deadline - time.monotonic()))
+
+
+def _json(value: Any) -> bytes:
+    """Half of a surrogate pair stays an escape."""
+    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode(errors="backslashreplace")
+
+
+def _refuses_key(response: Response) -> bool:
+    return response.body.get("code") == "RF-BAD-REQUEST" and "Idempotency-Key" in str(response.body.get("detail"))
 
 
 def _wait_s(deadline: float) -> float:
@@ -75,48 +93,6 @@ def _wait_s(deadline: float) -> float:
 
 def _table_path(name: str) -> str:
     return f"/admin/v1/tables/{urllib.parse.quote(name, safe='')}"
-
-
-class _Tries:
-    """What the failed tries of a request have shown."""
-
-    def __init__(self, request: Request, most: int) -> None:
-        self.most = min(most, request.tries or most)
-        self._request, self._in_doubt = request, False
-        self._best: Optional[Response] = None
-        self._rank = 0
-        self._error: Optional[TransportError] = None
-
-    def add_response(self, response: Response) -> None:
-        """A proxy's page explains least, and then a node that is out of service."""
-        if response.status_code < 400:
-            return
-        problem = _body(response)
-        self._in_doubt |= problem.get("write_outcome") == "unknown"
-        rank = 0 if "code" not in problem else 1 if problem["code"] in ("RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT") else 2
-        if rank >= self._rank:
-            self._best, self._rank = response, rank
-
-    def add_error(self, error: TransportError) -> None:
-        is_sent = not isinstance(error, ConnectError)
-        self._error = error if is_sent or not self._in_doubt else self._error
-        self._in_doubt |= is_sent
-
-    def may_go_on(self) -> bool:
-        return not (self._request.once and self._in_doubt)
-
-    def no_answer(self, why: object) -> Error:
-        is_write = self._request.method != "GET"
-        outcome = "unknown" if is_write and self._in_doubt else "not_applied" if is_write or self._request.prepares_write else None
-        return Error(0, _some(detail=f"no node answers: {why}", write_outcome=outcome))
-
-    def end(self, final: Optional[Response] = None) -> Response:
-        """Without a final response, the best one of all tries."""
-        response = final or self._best
-        if response is None:
-            raise self.no_answer(self._error) from self._error
-        response.in_doubt = self._in_doubt
-        return response
 
 
 def _member(value: Any, pointer: str) -> Any:
@@ -135,7 +111,7 @@ class _Listing:
             raise ValueError("limit is a whole number of items, or None for all")
         keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
         self.table, self.left = table, limit
-        self.params = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None)}
+        self.params: dict[str, Any] = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None)}
         self.needs_order = start is not None or end is not None or reverse
         self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))  # lies in the group, if the listing has one
 
@@ -168,16 +144,17 @@ class _Methods:
     def __init__(self, urls: Union[str, Sequence[str], None] = None, token: Optional[str] = None, ca: Optional[Path] = None,
                  table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
                  token_file: Optional[Path] = None, client_cert: Optional[Path] = None, client_key: Optional[Path] = None,
-                 idempotency_keys: bool = True, stamps: bool = True, traceparent: Union[str, Callable[[], Optional[str]], None] = None) -> None:
+                 idempotency_keys: bool = True, stamps: bool = True, traceparent: Union[str, Callable[[], Optional[str]], None] = None,
+                 hedging: bool = True) -> None:
         """Prepares a client. It connects with its first request.
 
         Args:
-            urls: Nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL, or https://127.0.0.1:7443.
+            urls: Nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL and $RINGFORT_URLS, or https://127.0.0.1:7443.
             token: The bearer token. Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none.
             ca: File of the cluster's authority. Default: $RINGFORT_CA, or the authorities of the system.
             table: The table of calls that name none.
             tries: How often a request is sent at most.
-            timeout: For each try.
+            timeout: For each try. The `deadline` of a call limits all of them together.
             route: Send requests to the nodes that have the key, at the addresses that the cluster names. `urls` are then for the
                 start, and for when those fail.
             token_file: A file with the token, in place of `token`.
@@ -188,22 +165,19 @@ class _Methods:
                 item then learns its outcome even if a replica fails during it.
             traceparent: The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id
                 into their errors and logs.
+            hedging: With False, a call waits for a late node until the `timeout`, and does not ask a second one meanwhile.
         """
         if not isinstance(tries, int) or tries < 1:
             raise ValueError("tries is a whole number from 1 on")
         if not isinstance(_seconds(timeout), (int, float)) or not _seconds(timeout) > 0:
             raise ValueError("timeout is a number of seconds above 0, or a timedelta")
-        self._urls = url_list(urls)
-        random.shuffle(self._urls)
-        self._table, self._tries, self._timeout, self._route = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S), route
+        self._nodes = Nodes()
+        self._routes = Routes(url_list(urls), route, self._nodes)
+        self._table, self._tries, self._timeout = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S)
         self._keyed, self._stamped, self._stamps = idempotency_keys, stamps, Stamps()
-        self._traceparent = traceparent if callable(traceparent) else lambda: traceparent
-        self._closed = False
-        self._members: list[str] = []  # URLs, from the last ring
-        self._members_due = 0.0
-        self._rings: dict[str, Ring] = {}  # by table
-        self._ring_due: dict[str, float] = {}  # table -> its ring is not asked for before
-        self._avoid: dict[str, float] = {}  # URL -> until when
+        self._traceparent = traceparent
+        self._hedging, self._closed = hedging, False
+        self._keyless_until = 0.0
         from_environment = token is None and token_file is None and client_cert is None
         self._connect(tls_context(ca, client_cert, client_key, from_environment), self._timeout)
         self._headers = authorization(token, token_file, from_environment)
@@ -211,101 +185,71 @@ class _Methods:
     def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
         raise NotImplementedError
 
-    # ---- Where requests go
-
-    def _target(self, request: Request, tries: _Tries) -> str:
-        """The first URL that has not just failed; else the one whose failure is longest ago."""
-        if self._closed:
-            raise tries.no_answer("the client is closed")
-        now = time.monotonic()
-        return min([*request.nodes, *self._urls, *self._members], key=lambda url: max(self._avoid.get(url, 0), now))
+    # ---- Requests
 
     def _encode(self, url: str, request: Request) -> bytes:
-        headers = {**self._headers, **_some(traceparent=self._traceparent() or None), **request.headers}
+        traceparent = self._traceparent() if callable(self._traceparent) else self._traceparent
+        headers = {**self._headers, **request.headers}
+        if traceparent:
+            headers["traceparent"] = traceparent
         return encode(url, request.method, request.path, request.params, request.json, headers)
 
     def _table_or_default(self, table: Optional[str]) -> str:
         return self._table if table is None else table
 
-    def _nodes_of(self, table: str, key: Key, in_order: bool = False) -> list[dict[str, Any]]:
-        """The nodes that have the key. None: the client does not route."""
-        nodes = list(self._rings[table].nodes(_bytes(key))) if table in self._rings else []
-        if not in_order:
-            random.shuffle(nodes)
-        return nodes
-
-    def _take_members(self, ring: dict[str, Any]) -> None:
-        members = sorted(ring["nodes"], key=lambda node: (not node["alive"], random.random()))
-        self._members = [f"https://{node['client']}" for node in members
-                         if node.get("state") != "left" and node.get("region") == ring.get("region")]
-        self._members_due = time.monotonic() + RING_S
-
-    def _meet_members(self, prepares_write: bool = False) -> Steps[None]:
-        """Before a request that any node may get. A client that routes then outlives the nodes of `urls`."""
-        if self._route and time.monotonic() >= self._members_due:
-            self._members_due = time.monotonic() + 1
-            answer = yield Request("GET", "/api/v1/ring", prepares_write=prepares_write)
-            if answer.status_code == 200:
-                self._take_members(_checked(answer))
-
-    def _of_tables(self, tables: Collection[str], request: Request) -> Steps[Response]:
+    def _of_tables(self, tables: list[str], request: Request) -> Steps[Response]:
         """Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one."""
+        yield from self._routes.prepare(request, tables)
         stamp = self._stamps.next(tables) if request.may_stamp and self._stamped else 0
         if stamp:
             request = dataclasses.replace(request, headers={**request.headers, "Ringfort-Stamp": str(stamp)})
-        began = time.monotonic()
+        began = Moment()
         response = yield request
         offered = response.header("Ringfort-Time")
-        if offered or response.status_code < 300 or str(_body(response).get("code")).startswith("RF-STAMP-"):
-            self._stamps.note(tables, offered, time.monotonic() - began)
+        if offered or response.status_code < 300 or str(response.body.get("code")).startswith("RF-STAMP-"):
+            self._stamps.note(tables, offered, began.age())
+        self._routes.check(request, response)
         return response
 
     def _of_key(self, table: str, key: Key, request: Request) -> Steps[Response]:
-        """Sends the request to a node that has the key, when the client routes."""
-        if not self._route:
-            return (yield from self._of_tables([table], request))
-        if time.monotonic() >= self._ring_due.get(table, 0):
-            self._ring_due[table] = time.monotonic() + 1
-            # The nodes of `urls` may be gone.
-            answer = yield Request("GET", "/api/v1/ring", {"table": table}, nodes=_urls_of(self._nodes_of(table, key)),
-                                   prepares_write=request.method != "GET")
-            if answer.status_code == 200:
-                ring = _checked(answer)
-                self._rings[table], self._ring_due[table] = Ring(ring), time.monotonic() + RING_S
-                self._take_members(ring)
-        nodes = self._nodes_of(table, key, in_order=request.method == "PATCH")  # updates at one node share their writes
-        response = yield from self._of_tables([table], dataclasses.replace(request, nodes=_urls_of(nodes)))
-        names = response.header("Ringfort-Replicas")
-        if nodes and names and not set(names.split(",")) <= {node["name"] for node in nodes}:
-            self._ring_due[table] = min(self._ring_due[table], time.monotonic() + 1)  # other nodes have the key now
+        request.key = key
+        return self._of_tables([table], request)
+
+    def _agree(self, table: str, key: Key, request: Request, keyed: dict[str, str], is_own_key: bool) -> Steps[Response]:
+        """Sends an update or a conditional write. Nodes refuse its key while a member runs 0.3.0 or earlier."""
+        tries_key = is_own_key or (keyed and time.monotonic() >= self._keyless_until)
+        if tries_key:
+            response = yield from self._of_key(table, key, dataclasses.replace(request, headers={**request.headers, **keyed}, goes_alone=False))
+            if is_own_key or not _refuses_key(response):
+                return response
+            self._keyless_until = time.monotonic() + KEYLESS_S
+            if response.in_doubt:
+                return response
+        response = yield from self._of_key(table, key, request)
+        if tries_key and _refuses_key(response):  # the key was not the reason: a table that merges writes refuses conditions in such words
+            self._keyless_until = 0
         return response
 
-    # ---- What is tried again
-
-    def _rest(self, url: str, attempt: int, response: Optional[Response]) -> float:
-        """How long to wait before the next try. Another node gets it, unless this client has sent too many requests."""
-        rest = random.uniform(0, 0.1 * 2 ** min(attempt, 7))
-        if response is not None and response.status_code == 429:
-            after = response.header("Retry-After")
-            return rest + min(int(after) if after.isdecimal() else 0, self._timeout)
-        self._avoid[url] = time.monotonic() + AVOID_S
-        return rest
-
-    def _is_final(self, request: Request, response: Response, attempt: int, began: float) -> bool:
-        if response.status_code == 304:  # if it comes early, the node stops, and so it does not wait
-            return attempt + 1 == self._tries or time.monotonic() - began >= request.wait_s / 2
-        return response.status_code < 400 or not _body(response).get("retryable")
+    def _until(self, deadline: float, steps: Steps[Response]) -> Steps[Response]:
+        """A watch ends quietly when its time is over, also if its node hangs."""
+        try:
+            return (yield from steps)
+        except DeadlineExceeded:
+            if time.monotonic() < deadline:
+                raise
+            return Response(304, {}, b"")
 
     # ---- Methods
 
     def _write(self, method: str, table: Optional[str], key: Key, body: dict[str, Any], condition: dict[str, str],
                own_key: Optional[str]) -> Steps[dict[str, Any]]:
-        table = self._table_or_default(table)
-        keyed = _idempotency(self._keyed and not condition, own_key, body)
-        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers={**condition, **keyed},
-                          may_stamp=bool(keyed) and own_key is None)
+        table, keyed = self._table_or_default(table), _idempotency(self._keyed, own_key, body)
+        request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers=condition or keyed)
+        if condition:
+            return _checked((yield from self._agree(table, key, request, keyed, own_key is not None)))
+        request.may_stamp = bool(keyed) and own_key is None
         response = yield from self._of_key(table, key, request)
-        if response.status_code >= 400 and may_fall_back(_body(response), response.in_doubt):
+        if may_fall_back(response.body, response.in_doubt):
             response = yield from self._of_key(table, key, dataclasses.replace(request, may_stamp=False))
         return _checked(response)
 
@@ -319,11 +263,11 @@ class _Methods:
                 own_key: Optional[str]) -> Steps[None]:
         yield from self._write("DELETE", table, key, _some(context=context, w=w), condition, own_key)
 
-    def _get(self, table: Optional[str], key: Key, consistency: Optional[str]) -> Steps[Optional[Item]]:
+    def _get(self, table: Optional[str], key: Key, consistency: Optional[str], prepares_write: bool = False) -> Steps[Optional[Item]]:
         table = self._table_or_default(table)
         params = {**_key(key), "table": table, **_some(consistency=consistency)}
-        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params))
-        if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
+        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, prepares_write=prepares_write))
+        if response.status_code == 404 and response.body.get("code") == "RF-ITEM-NOT-FOUND":
             return None
         return _item(_checked(response), key)
 
@@ -332,7 +276,7 @@ class _Methods:
             raise ValueError("tries is a whole number from 1 on")
         bound, most = UPDATE_PAUSE_S
         while True:
-            old = yield from self._get(table, key, "strong")
+            old = yield from self._get(table, key, "strong", prepares_write=True)
             value = change(old.value if old else None)
             try:
                 return (yield from self._put(table, key, value, ttl, None, _condition(old.version if old else "")))
@@ -343,31 +287,30 @@ class _Methods:
             yield Pause(random.uniform(0, bound))
             bound = min(2 * bound, most)
 
-    def _patch(self, table: Optional[str], key: Key, body: bytes, condition: dict[str, str], **params: Any) -> Steps[Optional[bytes]]:
+    def _patch(self, table: Optional[str], key: Key, body: bytes, condition: dict[str, str], own_key: Optional[str],
+               **params: Any) -> Steps[Optional[bytes]]:
         table = self._table_or_default(table)
-        request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition)
-        response = yield from self._of_key(table, key, request)
-        if response.status_code == 204:
-            return None
-        if response.status_code != 200 or response.header("Content-Type") != "application/octet-stream":
-            raise _error(response, response.status_code, _body(response))
-        return response.content
+        request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition,
+                          is_repeatable=not body and not condition, goes_alone=True)
+        response = yield from self._agree(table, key, request, _idempotency(self._keyed, own_key), own_key is not None)
+        _checked(response)
+        return None if response.status_code == 204 else response.content
 
     def _apply(self, table: Optional[str], key: Key, patch: Patch, ttl: Optional[Duration], new_ttl: Optional[Duration],
-               if_version: Optional[str], returns: Optional[str] = None) -> Steps[Optional[bytes]]:
+               condition: dict[str, str], own_key: Optional[str], returns: Optional[str] = None) -> Steps[Optional[bytes]]:
         body = _bytes(patch) if isinstance(patch, (str, bytes, bytearray, memoryview)) else json.dumps(patch, allow_nan=False).encode()
         if not body:
             raise ValueError("the patch is empty; touch() changes only the expiry")
-        return (yield from self._patch(table, key, body, _condition(if_version), ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
+        return (yield from self._patch(table, key, body, condition, own_key, ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
 
     def _incr(self, table: Optional[str], key: Key, operation: dict[str, Any], ttl: Optional[Duration],
-              new_ttl: Optional[Duration]) -> Steps[int]:
-        value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, None)
+              new_ttl: Optional[Duration], own_key: Optional[str]) -> Steps[int]:
+        value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, {}, own_key)
         return int(_member(json.loads(value or b""), operation["path"]))
 
     def _touch(self, table: Optional[str], key: Key, ttl: Duration) -> Steps[bool]:
         try:
-            yield from self._patch(table, key, b"", {}, ttl=_ttl(ttl))
+            yield from self._patch(table, key, b"", {}, None, ttl=_ttl(ttl))
         except Error as error:
             if error.code != "RF-ITEM-NOT-FOUND":
                 raise
@@ -379,10 +322,11 @@ class _Methods:
         table = self._table_or_default(table)
         wait_s = _wait_s(deadline)
         params = {**_key(key), "table": table, "wait": f"{math.ceil(wait_s * 1000)}ms", **_some(after=after)}
-        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, wait_s=wait_s))
+        request = Request("GET", "/api/v1/item", params, wait_s=wait_s, is_long=after is not None, deadline=deadline + GRACE_S if after else math.inf)
+        response = yield from self._until(request.deadline, self._of_key(table, key, request))
         if response.status_code == 304:
             return [], after
-        if response.status_code == 404 and _body(response).get("code") == "RF-ITEM-NOT-FOUND":
+        if response.status_code == 404 and response.body.get("code") == "RF-ITEM-NOT-FOUND":
             return [None], "none"
         return [_item(_checked(response), key)], response.header("ETag")
 
@@ -391,9 +335,9 @@ class _Methods:
         table, listed = self._table_or_default(table), list(operations)
         keyed = _idempotency(self._keyed, own_key, *listed)
         request = Request("POST", "/api/v1/batch", json={"operations": listed, "table": table, **_some(consistency=consistency)},
-                          headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table))
-        yield from self._meet_members(prepares_write=True)
-        response = yield from self._of_tables({str(one.get("table") or table) for one in listed}, request)
+                          headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table), is_long=len(listed) > BATCH_SHORT)
+        response = yield from self._of_tables(list({str(one.get("table") or table) for one in listed}), request)
+        results: list[Union[Item, Error]]
         results = [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                    for operation, one in zip(listed, _checked(response)["results"])]
         passed = [i for i, one in enumerate(results) if isinstance(one, Error) and may_fall_back(one.problem, response.in_doubt)]
@@ -406,11 +350,11 @@ class _Methods:
                 results[i] = one
         return results
 
-    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: float = 0) -> Steps[Response]:
+    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: float = 0, deadline: float = math.inf) -> Steps[Response]:
         path = f"/api/v1/tables/{urllib.parse.quote(listing.table, safe='')}/items"
-        request = Request("GET", path, {**listing.params, **params}, wait_s=wait_s)
+        request = Request("GET", path, {**listing.params, **params}, wait_s=wait_s, is_long=True, deadline=deadline)
         if not listing.lowest:
-            yield from self._meet_members()
+            yield from self._routes.prepare(request, [listing.table])
             return (yield request)
         return (yield from self._of_key(listing.table, listing.lowest, request))
 
@@ -434,8 +378,8 @@ class _Methods:
         """Waits until the listing differs from what the last call has returned. None: the time is over."""
         listing.needs_order = listing.needs_order or listing.left is not None
         while "after" not in listing.params or time.monotonic() < deadline:
-            wait_s = _wait_s(deadline)
-            response = yield from self._list(listing, _some(wait=f"{math.ceil(wait_s * 1000)}ms", limit=listing.left), wait_s)
+            wait_s, end = _wait_s(deadline), deadline + GRACE_S if "after" in listing.params else math.inf
+            response = yield from self._until(end, self._list(listing, _some(wait=f"{math.ceil(wait_s * 1000)}ms", limit=listing.left), wait_s, end))
             if response.status_code != 304:
                 page = _checked(response)
                 listing.params["after"] = page["version"]
@@ -467,24 +411,23 @@ class _Methods:
 
     def _change_table(self, request: Request, otherwise: str) -> Steps[bool]:
         """False: the error has the code `otherwise`, and no try of this call has caused that."""
-        yield from self._meet_members(prepares_write=True)
+        yield from self._routes.prepare(request, [""])
         response = yield request
-        if _body(response).get("code") == otherwise:
+        if response.body.get("code") == otherwise:
             return response.in_doubt
         _checked(response)
         return True
 
     def _create_table(self, name: str, settings: dict[str, Any]) -> Steps[bool]:
         text = json.dumps({"version": 1, "table": name, **settings}, ensure_ascii=False, allow_nan=False)  # JSON is YAML
-        request = Request("PUT", _table_path(name), json=text.encode(), headers={"If-None-Match": "*"}, is_repeatable=True)
+        request = Request("PUT", _table_path(name), json=text.encode(), headers={"If-None-Match": "*"}, is_repeatable=True, goes_alone=True, is_long=True)
         return self._change_table(request, "RF-PRECONDITION-FAILED")
 
     def _drop_table(self, name: str) -> Steps[bool]:
-        return self._change_table(Request("DELETE", _table_path(name), is_repeatable=True), "RF-TABLE-NOT-FOUND")
+        return self._change_table(Request("DELETE", _table_path(name), is_repeatable=True, goes_alone=True, is_long=True), "RF-TABLE-NOT-FOUND")
 
     def _feed(self, table: Optional[str], prefix: Key, cursor: Optional[str], follow: bool) -> Feed:
-        take_ring = self._take_members if self._route else lambda _: None
-        return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, take_ring, lambda: self._closed)
+        return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, self._routes.take_ring, lambda: self._closed)
 
     def _lock(self, table: Optional[str], key: Key, ttl: Duration) -> Lock:
         return Lock(key, math.ceil(_seconds(ttl)), _LockedItem(self, table, key))

@@ -3,20 +3,26 @@ from __future__ import annotations
 
 import base64
 import dataclasses
-import time
 from collections.abc import Collection
 from typing import Any
 
+from ._clock import Moment
+
 FRESH_S = 1  # an answer that took longer has too old a time
 KEEP_S = 60
+DRIFT_S = 0.25  # between the two clocks, from which on the machine has slept or its clock was set
 
 
 @dataclasses.dataclass
 class _Time:
     node_us: int
-    monotonic: float
-    wall: float  # the monotonic clock may stand still while the machine sleeps
+    noted: Moment
     last_us: int  # the last stamp
+
+    def next_us(self) -> int:
+        """0: the time is of no use any more. A stamp that lags would shorten the item's life."""
+        monotonic, wall = self.noted.ages()
+        return max(self.node_us + int(monotonic * 10**6), self.last_us + 1) if monotonic < KEEP_S and abs(wall - monotonic) < DRIFT_S else 0
 
 
 class Stamps:
@@ -33,15 +39,15 @@ class Stamps:
             elif took_s < FRESH_S:
                 old, node_us = self._times.get(table), int(header)
                 last_us = old.last_us if old and old.last_us < node_us + FRESH_S * 10**6 else 0  # else the clocks were set back
-                self._times[table] = _Time(node_us, time.monotonic(), time.time(), last_us)
+                self._times[table] = _Time(node_us, Moment(), last_us)
 
     def next(self, tables: Collection[str]) -> int:
         """A stamp for a write to these tables, or 0 if one of them has no time."""
-        now, wall = time.monotonic(), time.time()
-        times = [one for one in map(self._times.get, tables) if one and now - one.monotonic < KEEP_S and abs(wall - one.wall) < KEEP_S]
-        if not times or len(times) < len(tables):
+        times = [one for one in map(self._times.get, tables) if one]
+        stamps = [one.next_us() for one in times]
+        if not times or len(times) < len(tables) or not all(stamps):
             return 0
-        stamp = max(max(one.node_us + int((now - one.monotonic) * 10**6), one.last_us + 1) for one in times)
+        stamp = max(stamps)
         for one in times:
             one.last_us = stamp
         return stamp

@@ -1,0 +1,196 @@
+"""Connections to nodes for asyncio."""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import ssl
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any
+
+from ._http import ConnectError, Reader, Response, TransportError, Try, origin
+from ._pool import IDLE_S, STAGGER_S, BasePool, is_quiet
+
+
+class _Connection(asyncio.Protocol):
+    """One timer ends the connection when it has been silent or idle for too long. It is moved only when it fires."""
+
+    _transport: asyncio.Transport
+
+    def __init__(self) -> None:
+        self.reader = Reader()
+        self._loop = asyncio.get_running_loop()
+        self._waiter: Callable[[Response | TransportError], None] | None = None
+        self._timer: asyncio.TimerHandle | None = None
+        self._timeout, self._due, self._timer_due = IDLE_S, math.inf, math.inf
+        self._open = False
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = transport  # type: ignore[assignment]
+        self._descriptor: int = transport.get_extra_info("socket").fileno()
+        self._open = True
+        self._allow(IDLE_S)
+
+    def data_received(self, data: bytes) -> None:
+        if self._waiter is None:
+            self.close()
+            return
+        try:
+            response = self.reader.feed(data)
+        except TransportError as error:
+            self._fail(error)
+            return
+        self._allow(self._timeout if response is None else IDLE_S)
+        if response is not None:
+            self._tell(response)
+
+    def connection_lost(self, error: Exception | None) -> None:
+        if error is None:
+            self.data_received(b"")
+        self._fail(error or TransportError("the connection has ended"))
+
+    def _fail(self, error: Exception) -> None:
+        self._tell(TransportError(error))
+        self.close()
+
+    def _allow(self, seconds: float) -> None:
+        self._due = self._loop.time() + seconds
+        if self._due < self._timer_due:
+            self._set_timer()
+
+    def _set_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer, self._timer_due = self._loop.call_at(self._due, self._expire), self._due
+
+    def _expire(self) -> None:
+        if self._due > self._timer_due:
+            self._set_timer()
+        else:
+            self._fail(TransportError("timed out"))
+
+    def is_usable(self) -> bool:
+        return self._open and self._loop is asyncio.get_running_loop() and not self._transport.is_closing() and is_quiet(self._descriptor)
+
+    def ask(self, request: bytes, timeout: float, waiter: Callable[[Response | TransportError], None]) -> None:
+        if not self._open:
+            raise ConnectError("the node has closed the connection")
+        self._waiter, self._timeout = waiter, timeout
+        self._allow(timeout)
+        self._transport.write(request)
+
+    def _tell(self, outcome: Response | TransportError) -> None:
+        waiter, self._waiter = self._waiter, None
+        if waiter is not None:
+            waiter(outcome)
+
+    def interrupt(self) -> None:
+        self._fail(TransportError("the client is closed"))
+
+    def close(self) -> None:
+        """A connection of another event loop, such as one from before a fork, is left to that loop."""
+        with contextlib.suppress(RuntimeError):  # no loop runs
+            if self._open and self._loop is asyncio.get_running_loop():
+                self._open = False
+                self._transport.abort()
+                if self._timer is not None:
+                    self._timer.cancel()
+
+
+def _end_try(one: Try, outcome: Response | TransportError) -> None:
+    one.outcome, one.cancel = outcome, lambda: None  # its connection may serve another call now
+    if one.work:
+        one.work()
+
+
+class AsyncPool(BasePool[_Connection]):
+    """Only a new connection takes a task. The `work` of a try is called when it ends."""
+
+    sleep = staticmethod(asyncio.sleep)
+
+    def __init__(self, tls: ssl.SSLContext, timeout: float) -> None:
+        super().__init__(tls, timeout)
+        self._aside: dict[str, Try] = {}  # the last one for each URL
+
+    def spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> Callable[[], object]:
+        """Begins a task, and returns the function that cancels it."""
+        return asyncio.get_running_loop().create_task(work()).cancel
+
+    async def finish(self, work: Coroutine[Any, Any, None]) -> None:
+        """Lets the work end before a cancellation goes on. anyio cancels a task again at each `await`, so the work needs its own."""
+        task, cancellation = asyncio.get_running_loop().create_task(work), None
+        while not task.done():
+            try:
+                await asyncio.wait([task])
+            except asyncio.CancelledError as error:
+                cancellation = error
+        task.result()
+        if cancellation:
+            raise cancellation
+
+    async def wait(self, tries: list[Try], until: float) -> None:
+        """Until one of the tries has ended, or until that time."""
+        if any(one.outcome for one in tries):
+            return
+        woken = asyncio.Event()
+        timer = asyncio.get_running_loop().call_later(until - time.monotonic(), woken.set)
+        for one in tries:
+            one.work = woken.set
+        try:
+            await woken.wait()
+        finally:
+            timer.cancel()
+
+    async def _connect(self, url: str, timeout: float) -> _Connection:
+        node, loop = origin(url), asyncio.get_running_loop()
+        racing = {"happy_eyeballs_delay": STAGGER_S} if isinstance(loop, asyncio.BaseEventLoop) else {}  # uvloop does not have it
+        task = loop.create_task(loop.create_connection(_Connection, node.host, node.port, ssl=self._tls if node.tls else None,
+                                                       **racing))  # type: ignore[call-overload]
+        task.add_done_callback(lambda done: done.cancelled() or done.exception())  # after a cancellation, nobody else reads the error
+        try:
+            waits = self._connect_waits(url, timeout)
+            while not task.done():
+                await asyncio.wait([task], timeout=next(waits))  # wait_for can swallow a cancellation before Python 3.12
+            connection: _Connection = task.result()[1]
+            self._opened[url] += 1
+            return connection
+        except OSError as error:
+            raise ConnectError(error) from error
+        finally:
+            task.cancel()
+
+    def _ask(self, connection: _Connection, one: Try, request: bytes) -> None:
+        def end(outcome: Response | TransportError) -> None:
+            self._end(one.url, connection)
+            _end_try(one, outcome)
+
+        one.cancel = connection.interrupt
+        try:
+            self._begin(connection, one)
+            connection.ask(request, one.timeout, end)
+        except ConnectError as error:
+            end(error)
+
+    def start(self, one: Try, request: bytes) -> None:
+        async def connect() -> None:
+            try:
+                self._ask(await self._connect(one.url, one.timeout), one, request)
+            except Exception as error:  # whatever it is, the caller must not wait for ever
+                _end_try(one, error if isinstance(error, TransportError) else TransportError(repr(error)))
+
+        if connection := self._take(one.url):
+            self._ask(connection, one, request)
+        else:
+            one.cancel = self.spawn(connect)
+
+    def start_aside(self, one: Try, request: bytes, then: Callable[[], None]) -> None:
+        one.work, self._aside[one.url] = then, one
+        with contextlib.suppress(RuntimeError):  # a call is being collected, and its event loop has ended
+            self.start(one, request)
+
+    def close(self) -> None:
+        super().close()
+        for one in self._aside.values():
+            with contextlib.suppress(RuntimeError):  # its event loop has ended
+                one.cancel()

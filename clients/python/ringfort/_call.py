@@ -1,0 +1,301 @@
+"""When and where a request is sent, and which answer counts. docs/clients.md has the rules, which all clients share. There is no I/O here:
+a pool carries the tries, and the client waits for them between two calls of `Call.advance`."""
+from __future__ import annotations
+
+import math
+import random
+import time
+from collections.abc import Callable
+from typing import Protocol
+
+from ._clock import Moment
+from ._http import ConnectError, Response, TransportError, Try
+from ._messages import DeadlineExceeded, Error, Request, _bytes, _some, judge
+from ._nodes import FIRST_DELAY_S, PROBE_S, Nodes
+from ._routes import Routes
+
+LARGE = 64 << 10  # bytes of a request that takes long by itself
+LOOK_S = (0.02, 0.25)  # the least and the most time between a late call's looks at what others have learnt about its node
+REPEAT_S = 300  # after which a write in doubt is not repeated: the nodes forget its key, for example while this machine sleeps
+PAGE, EXCUSE, FAILURE, REFUSAL = range(4)  # answers that are no success, by how much they explain
+OUT_OF_SERVICE = ("RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT")
+AGREED = ("RF-PRECONDITION-FAILED", "RF-UPDATE-REFUSED", "RF-ITEM-NOT-FOUND", "RF-VALUE-REFUSED", "RF-ANSWER-FORGOTTEN")  # for all tries with one key
+
+
+class Carrier(Protocol):
+    def start(self, one: Try, request: bytes) -> None:
+        """Begins a try, and gives it its `cancel`."""
+
+    def start_aside(self, one: Try, request: bytes, then: Callable[[], None]) -> None:
+        """Carries a try that nobody waits for."""
+
+
+class Caller(Protocol):
+    _nodes: Nodes
+    _routes: Routes
+    _tries: int
+    _timeout: float
+    _hedging: bool
+    _closed: bool
+
+    def _encode(self, url: str, request: Request) -> bytes: ...
+
+
+def _is_outage(response: Response) -> bool:
+    """A node that is cut off from its peers answers a batch with 200, and fails each operation."""
+    results = response.body.get("results", ())
+    return bool(results) and all(one["status"] in (503, 504) and one["body"].get("retryable") for one in results)
+
+
+class Call:
+    """The tries of one request. `open` has those under way: at most two, of which the second is a hedge."""
+
+    due = 0.0  # of the next `advance`, unless a try ends before
+    _retry_due = 0.0  # infinite while no try has to be replaced
+    _n_failures, _rank = 0, PAGE
+    _in_doubt = _has_hedged = _is_owed_token = _is_large = False
+    _best: Response | None = None
+    _error: TransportError | None = None
+
+    def __init__(self, client: Caller, pool: Carrier, request: Request, deadline: float) -> None:
+        self.open: list[Try] = []
+        self._client, self._nodes, self._pool, self._request = client, client._nodes, pool, request
+        self._deadline, self._began = min(deadline, request.deadline), Moment()
+        self._pace = self._nodes.paces[request.kind]
+        self._left = min(client._tries, request.tries or client._tries)
+        self._nodes.hedges.earn()
+        self._nodes.retries.earn()
+
+    def advance(self) -> Response | None:
+        """Takes the tries that have ended, and begins what is due. Returns the response that counts, or raises `Error` if there is none."""
+        for one in tuple(self.open):
+            if one.outcome is not None:
+                self.open.remove(one)
+                if response := self._take(one):
+                    return response
+        now = time.monotonic()
+        if not self.open and not self._may_go_on():
+            return self._give_up()
+        if self._client._closed:
+            raise self._no_answer(Error, "the client is closed")
+        if now >= self._deadline:
+            last = self._best.body.get("detail") if self._best else self._error
+            raise self._no_answer(DeadlineExceeded, "the deadline has passed" + (f" ({last})" if last else ""))
+        if now >= self._retry_due:
+            self._retry_due = math.inf
+            if urls := self._free_urls():
+                self._start(self._nodes.best(urls))
+        elif self._client._hedging and self._retry_due == math.inf and now >= self._late_from(self.open[-1]):
+            self._help(self.open[-1], now)
+        self.due = min(self._deadline, self._retry_due if self._retry_due < math.inf else self._next_look(now))
+        return None
+
+    def close(self) -> None:
+        """Ends the tries that are still open when the deadline or a cancellation comes."""
+        for one in list(self.open):
+            self._drop(one)
+            if time.monotonic() >= self._late_from(one) and not self._is_long(one):
+                self._nodes.avoid(one.url, is_silent=True)
+            else:
+                self._probe(one.url)
+
+    # ---- Beginning tries
+
+    def _may_go_on(self) -> bool:
+        if self._in_doubt and self._request.method != "GET" and (self._request.once or self._began.age() > REPEAT_S):
+            return False
+        return self._left > 0
+
+    def _free_urls(self) -> list[str]:
+        """Where another try may go now."""
+        urls = self._client._routes.urls_for(self._request)
+        if not self.open:
+            return urls
+        if any(one.is_sent for one in self.open) and (not self._request.may_overlap or self._began.age() > REPEAT_S):
+            return []
+        return [url for url in urls if all(url != one.url for one in self.open)] if self._may_go_on() else []
+
+    def _start(self, url: str) -> None:
+        one = Try(url, min(self._client._timeout, self._request.timeout) + self._request.wait_s, self._before_sending)
+        try:
+            data = self._client._encode(url, self._request)
+        except ConnectError as error:
+            raise self._no_answer(Error, error) from error
+        self._left -= 1
+        self._is_large = len(data) > LARGE
+        self.open.append(one)
+        self._pool.start(one, data)
+        self._look_around()
+
+    def _before_sending(self, one: Try) -> None:
+        """Tries that must not overlap, and long ones, race only for a connection."""
+        if one not in self.open:  # its task has not met its cancellation yet
+            raise ConnectError("the try was given up")
+        is_race = len(self.open) > 1 and not any(other.is_sent for other in self.open)
+        if is_race and (not self._request.may_overlap or self._request.is_long or self._is_large):
+            self._left += 1
+            self._win(one)
+
+    def _drop(self, one: Try) -> None:
+        self.open.remove(one)
+        self._in_doubt |= one.is_sent
+        one.cancel()
+
+    # ---- Late tries
+
+    def _is_long(self, one: Try) -> bool:
+        """Can it be late at a node that is well?"""
+        return one.reader is not None and (self._request.is_long or self._is_large or one.reader.has_begun)
+
+    def _late_from(self, one: Try) -> float:
+        return one.began + (self._pace.delay if self._client._hedging else 2 * one.timeout)
+
+    def _next_look(self, now: float) -> float:
+        if not self.open:
+            return now
+        last = self.open[-1]
+        return self._late_from(last) if now < self._late_from(last) else now + min(max(LOOK_S[0], (now - last.began) / 5), LOOK_S[1])
+
+    def _help(self, late: Try, now: float) -> None:
+        """Hedges the try, or finds out whether its node is well."""
+        node, urls = self._nodes.of[late.url], self._free_urls()
+        url = self._nodes.best(urls) if urls else None
+        is_suspect = not self._is_long(late) or node.is_silent or (not self._request.wait_s and now - node.probed > self._probe_limit_s())
+        if url and node.is_silent and url not in self._nodes.avoided:
+            if len(self.open) > 1 or self._request.wait_s:
+                self._drop(self.open[0])
+            self._has_hedged = True
+            self._start(url)
+        elif url and is_suspect and len(self.open) == 1 and self._nodes.hedges.take():
+            self._has_hedged, self._is_owed_token = True, url not in self._nodes.avoided
+            self._start(url)
+        elif node.is_silent and (self._rank == REFUSAL or self._may_leave()):
+            self._retry_due = now
+            self._drop(late)
+        else:
+            self._probe(late.url)
+            self._look_around()
+
+    def _may_leave(self) -> bool:
+        """A request that may be repeated, but not twice at once, has to give its node up first."""
+        request = self._request
+        return request.goes_alone and not request.once and self._left > 0 and not self._nodes.avoided.issuperset(self._client._routes.urls_for(request))
+
+    def _win(self, winner: Try) -> None:
+        """Ends the other try. If that had a lead, it proves its node late."""
+        for other in [one for one in self.open if one is not winner]:
+            self._drop(other)
+            if other.began < winner.began:
+                self._nodes.avoid(other.url, is_silent=True)
+                if self._is_owed_token:
+                    self._nodes.hedges.give_back()
+                if winner.outcome and time.monotonic() < self._late_from(winner):
+                    self._nodes.welcome(winner.url)
+        self._is_owed_token = False
+
+    # ---- Probes
+
+    def _probe_limit_s(self) -> float:
+        return max(FIRST_DELAY_S, self._nodes.paces[self._probe_request().kind].delay)
+
+    def _probe_request(self) -> Request:
+        """A strong read fails as soon as a node is cut off, while its health routes wait until the peers count as dead. The key
+        begins like the caller's, since a role may be limited to prefixes."""
+        key, table = _bytes(self._request.key).decode(errors="ignore")[:500] + "ringfort-probe", self._request.table
+        return Request("GET", "/api/v1/item", {"key": key, "consistency": "strong", **_some(table=table or None)}, table=table)
+
+    def _look_around(self) -> None:
+        routes, request = self._client._routes, self._request
+        if self._nodes.avoided:
+            for url in self._nodes.avoided.intersection(routes.urls_for(request)):
+                self._probe(url)
+        for url in routes.unplaced(request.table):
+            self._probe(url, Request("GET", "/api/v1/ring"))
+        if request.is_of_feed:  # a node that is cut off would show it an empty cluster for ever
+            self._probe(self.open[-1].url)
+
+    def _probe(self, url: str, question: Request | None = None) -> None:
+        if self._client._closed or not self._client._routes.has_choice() or not self._nodes.begin_probe(url):
+            return
+        nodes, request, limit_s = self._nodes, question or self._probe_request(), self._probe_limit_s()
+        one = Try(url, max(PROBE_S, 2 * limit_s))
+
+        def note() -> None:
+            is_well = False
+            if isinstance(response := one.outcome, Response) and judge(request, response):
+                is_well = response.status_code == 429 or not response.body.get("retryable")
+                nodes.of[url].region = response.body.get("region", nodes.of[url].region)
+            nodes.end_probe(url, one.began, is_well, limit_s)
+
+        self._pool.start_aside(one, self._client._encode(url, request), note)
+
+    # ---- Ended tries
+
+    def _take(self, one: Try) -> Response | None:
+        """Returns its response if that ends the call."""
+        response, request = one.outcome, self._request
+        if not isinstance(response, Response):
+            is_sent = one.is_sent and not isinstance(response, ConnectError)
+            self._error = response if is_sent or not self._in_doubt else self._error
+            self._in_doubt |= is_sent
+            self._nodes.avoid(one.url, is_silent=True)
+            self._plan_retry(None)
+            return None
+        is_of_node, took_s, response.url = judge(request, response), time.monotonic() - one.began, one.url
+        code, is_final = response.body.get("code"), self._is_final(response, took_s)
+        is_agreed = code in AGREED and request.needs_agreement and "Idempotency-Key" in request.headers
+        speaks_for_all = response.status_code < 400 or request.method == "GET" or is_agreed or code == "RF-STAMP-PASSED"
+        if is_final and is_of_node and (speaks_for_all or not any(other.is_sent for other in self.open)):
+            # A late answer is usual only if another node had the chance to be faster.
+            if not request.wait_s and not self._is_large and (took_s <= self._pace.delay or self._has_hedged or request.is_long):
+                self._pace.note(took_s)
+            if self.open:
+                self._win(one)
+            response.in_doubt = self._in_doubt and not is_agreed and request.method != "GET"
+            return response
+        self._keep(response, REFUSAL if is_final else PAGE if not is_of_node else EXCUSE if code in OUT_OF_SERVICE else FAILURE)
+        if response.status_code != 429 and not (is_final and is_of_node):
+            self._nodes.avoid(one.url, is_silent=False)
+        self._left = 0 if is_final else self._left  # the other try may still succeed, or be refused too and so leave no doubt
+        self._plan_retry(response)
+        return None
+
+    def _is_final(self, response: Response, took_s: float) -> bool:
+        if response.status_code == 304:  # if it comes early, the node stops, and so it does not wait
+            return self._left == 0 or took_s >= self._request.wait_s / 2
+        if self._request.is_of_feed and response.status_code in (200, 504):  # it goes on without a member that is silent
+            return True
+        return not response.body.get("retryable") and not _is_outage(response)
+
+    def _keep(self, response: Response, rank: int) -> None:
+        """A proxy's page explains least, and then a node that is out of service."""
+        problems = [response.body, *(one["body"] for one in response.body.get("results", ()))]
+        self._in_doubt |= any(problem.get("write_outcome") == "unknown" for problem in problems)
+        if rank >= self._rank and response.status_code != 304:
+            self._best, self._rank = response, rank
+
+    def _plan_retry(self, response: Response | None) -> None:
+        """The first move to a node that is well needs no pause."""
+        urls = self._free_urls()
+        has_way_out = any(url not in self._nodes.avoided for url in urls)
+        rest = random.uniform(0, 0.1 * 2 ** min(self._n_failures, 7))
+        if response and response.status_code == 429:
+            after = response.header("Retry-After")
+            rest += min(int(after) if after.isdecimal() else 0, self._client._timeout)
+        elif has_way_out and self._n_failures == 0:
+            rest = 0
+        elif response and response.body.get("code") == "RF-OVERLOADED" and not has_way_out and self._left and not self._nodes.retries.take():
+            self._left = 0
+        self._n_failures += 1
+        self._retry_due = time.monotonic() + rest if urls else math.inf
+
+    def _give_up(self) -> Response:
+        if self._best is None:
+            raise self._no_answer(Error, self._error) from self._error
+        self._best.in_doubt = self._in_doubt and self._request.method != "GET"
+        return self._best
+
+    def _no_answer(self, kind: type[Error], why: object) -> Error:
+        is_write, in_doubt = self._request.method != "GET", self._in_doubt or any(one.is_sent for one in self.open)
+        outcome = "unknown" if is_write and in_doubt else "not_applied" if is_write or self._request.prepares_write else None
+        return kind(0, _some(detail=f"no node answers: {why}", write_outcome=outcome))

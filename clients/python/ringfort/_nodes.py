@@ -1,0 +1,114 @@
+"""What a client has learnt about its nodes: how soon they answer, which of them to avoid, and how many extra requests it may send.
+
+Threads share this without a lock, which a fork could copy while it is held. A race costs at most a request."""
+from __future__ import annotations
+
+import collections
+import dataclasses
+import math
+import time
+from collections.abc import Hashable
+
+FIRST_DELAY_S = 0.1  # before any answer of a kind
+DELAY_MIN_S = 0.05
+PROBE_S = 1.0  # between the probes of an avoided node, and for the answer to one
+CHECK_S = 1.5  # between the probes of a node that calls are waiting for
+RELAPSE_S = 30.0  # a node that fails so soon after its return is left alone twice as long as before, and at most so long
+LENIENCE = 1.1  # by which each late answer to a probe raises the limit for the next one, since the node may just be far away
+
+
+class Budget:
+    """A token bucket that calls fill."""
+
+    def __init__(self, size: float, share: float) -> None:
+        self._size, self._share, self._tokens = size, share, size
+
+    def earn(self) -> None:
+        if self._tokens < self._size:
+            self._tokens += self._share
+
+    def take(self) -> bool:
+        has_token = self._tokens >= 1
+        self._tokens -= has_token
+        return has_token
+
+    def give_back(self) -> None:
+        self._tokens = min(self._size, self._tokens + 1)
+
+
+class Pace:
+    """The times of one kind of answer, smoothed as in RFC 6298. An answer is late after `delay`."""
+
+    def __init__(self) -> None:
+        self.delay = FIRST_DELAY_S
+        self._mean = self._deviation = 0.0
+
+    def note(self, seconds: float) -> None:
+        seconds = min(seconds, 2 * self.delay)  # one stall must not make the following calls patient
+        if self._mean:
+            self._deviation += (abs(seconds - self._mean) - self._deviation) / 4
+            self._mean += (seconds - self._mean) / 8
+        else:
+            self._mean, self._deviation = seconds, seconds / 4
+        self.delay = max(DELAY_MIN_S, self._mean + 4 * self._deviation)
+
+
+@dataclasses.dataclass
+class Node:
+    """Times are those of the monotonic clock."""
+
+    region: str | None = None
+    failed: float = -math.inf  # when it last did, while it is avoided
+    is_silent: bool = False  # it is avoided for giving no answer, so calls that wait for it should move on
+    returned: float = -math.inf
+    rest_s: float = PROBE_S  # from its failure to the first probe
+    lenience: float = 1.0
+    probe_due: float = -math.inf  # a time and not a flag, because a probe's thread or task may vanish with a fork or its event loop
+    probed: float = math.inf  # when the probe began that it has not answered yet
+
+
+class Nodes:
+    def __init__(self) -> None:
+        self.of: dict[str, Node] = collections.defaultdict(Node)  # by URL
+        self.avoided: set[str] = set()
+        self.paces: dict[Hashable, Pace] = collections.defaultdict(Pace)
+        self.hedges, self.retries = Budget(10, 0.01), Budget(100, 0.1)  # the second one only while all nodes are overloaded
+
+    def best(self, urls: list[str]) -> str:
+        """The first one that is not avoided; else the one whose failure is longest ago."""
+        return min(urls, key=lambda url: self.of[url].failed) if self.avoided else urls[0]
+
+    def avoid(self, url: str, is_silent: bool) -> None:
+        node, now = self.of[url], time.monotonic()
+        if url not in self.avoided:
+            node.rest_s = min(2 * node.rest_s, RELAPSE_S) if now - node.returned < RELAPSE_S else PROBE_S
+            node.probe_due, node.lenience = now + node.rest_s, 1.0
+            self.avoided.add(url)
+        node.failed, node.is_silent = now, is_silent
+
+    def welcome(self, url: str) -> None:
+        if url in self.avoided:
+            self.avoided.discard(url)
+            node = self.of[url]
+            node.failed, node.is_silent, node.returned, node.probe_due = -math.inf, False, time.monotonic(), -math.inf
+
+    def begin_probe(self, url: str) -> bool:
+        """False: it is too early for another one."""
+        node, now = self.of[url], time.monotonic()
+        if now < node.probe_due:
+            return False
+        node.probed, node.probe_due = now, now + (PROBE_S if url in self.avoided else CHECK_S)
+        return True
+
+    def end_probe(self, url: str, began: float, is_well: bool, limit_s: float) -> None:
+        node = self.of[url]
+        node.probed = math.inf
+        if not is_well and url not in self.avoided:
+            self.avoid(url, is_silent=True)
+        elif not is_well:
+            node.is_silent = True
+        elif url in self.avoided and node.failed < began:
+            if time.monotonic() - began <= limit_s * node.lenience:
+                self.welcome(url)
+            else:
+                node.lenience *= LENIENCE

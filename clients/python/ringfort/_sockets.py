@@ -1,0 +1,239 @@
+"""Connections for threads and trio. Their sockets do not block, so that the caller itself can wait for two tries at once. A try is a
+generator, which yields what it waits for, and gets the sockets that are ready: none if the time is over."""
+from __future__ import annotations
+
+import contextlib
+import errno
+import math
+import os
+import select
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Callable, Generator
+from typing import Any, NamedTuple
+
+from ._http import ConnectError, Reader, Response, TransportError, Try, origin
+from ._messages import T
+from ._pool import STAGGER_S, BasePool, is_quiet
+
+
+class Wait(NamedTuple):
+    sockets: list[socket.socket]
+    writes: bool
+    until: float
+
+
+Waits = Generator[Wait, list[socket.socket], T]
+_SPARE_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+
+def clear_tls_errors() -> None:
+    """Python 3.13 leaves the error of a failed write in OpenSSL's queue, and raises it again when the thread next reads from any
+    other connection. It empties the queue after a wrong list of ciphers, and has no function for that alone."""
+    with contextlib.suppress(ssl.SSLError):
+        _SPARE_TLS.set_ciphers("none")
+
+
+def ready_within(waits: list[Wait], seconds: float) -> set[int]:
+    """The descriptors that get ready in that time."""
+    if not hasattr(select, "poll"):  # Windows. Elsewhere, select fails for descriptors from 1024 on.
+        reading, writing = ([one for wait in waits if wait.writes == writes for one in wait.sockets] for writes in (False, True))
+        return {one.fileno() for found in select.select(reading, writing, writing, seconds) for one in found}
+    poll = select.poll()
+    for wait in waits:
+        for one in wait.sockets:
+            poll.register(one, select.POLLOUT if wait.writes else select.POLLIN)
+    return {descriptor for descriptor, _ in poll.poll(seconds * 1000)}
+
+
+def _resolve(host: str, port: int, timeout: float) -> Waits[list[Any]]:
+    """The system's resolver blocks, so a name takes a thread."""
+    with contextlib.suppress(socket.gaierror):
+        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
+    found: list[Any] = []
+    ours, theirs = socket.socketpair()
+
+    def look_up() -> None:
+        try:
+            found.append(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+        except OSError as error:
+            found.append(error)
+        with theirs, contextlib.suppress(OSError):
+            theirs.shutdown(socket.SHUT_WR)  # closing is not enough after a fork
+
+    with ours:
+        try:
+            threading.Thread(target=look_up, name="ringfort-resolver", daemon=True).start()
+        except RuntimeError:  # the interpreter is ending
+            look_up()
+        if not (yield Wait([ours], False, time.monotonic() + timeout)):
+            raise TimeoutError("the look-up of the name has timed out")
+    if isinstance(found[0], OSError):
+        raise found[0]
+    return list(found[0])
+
+
+def _dial(untried: list[Any], timeout: float) -> Waits[socket.socket]:
+    """As `socket.create_connection`, which waits for the whole time-out at each silent address before it tries the next."""
+    code = errno.ETIMEDOUT
+    attempts: list[socket.socket] = []
+    with contextlib.ExitStack() as losers:
+        while untried or attempts:
+            if untried:
+                family, kind, protocol, _, address = untried.pop(0)
+                try:
+                    attempt = losers.enter_context(socket.socket(family, kind, protocol))
+                    attempt.setblocking(False)
+                    with contextlib.suppress(BlockingIOError):
+                        attempt.connect(address)
+                except OSError as failure:
+                    code = failure.errno or code
+                    continue
+                attempts.append(attempt)
+            ended = yield Wait(attempts, True, time.monotonic() + (STAGGER_S if untried else timeout))
+            if not ended and not untried:
+                raise TimeoutError("timed out")
+            for attempt in ended:
+                attempts.remove(attempt)
+                code = attempt.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+                if code == 0:
+                    winner = socket.socket(attempt.family, attempt.type, attempt.proto, attempt.detach())
+                    winner.setblocking(False)
+                    return winner
+    raise OSError(code, os.strerror(code))
+
+
+class _Connection:
+    def __init__(self, connected: socket.socket, url: str, tls: ssl.SSLContext) -> None:
+        node = origin(url)
+        self.reader = Reader()
+        connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._socket = tls.wrap_socket(connected, server_hostname=node.host, do_handshake_on_connect=False) if node.tls else connected
+
+    def is_usable(self) -> bool:
+        return is_quiet(self._socket.fileno())
+
+    def interrupt(self) -> None:
+        """Wakes whoever waits for the response. The method of SSLSocket would also take TLS away under a waiting thread."""
+        with contextlib.suppress(OSError):
+            socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        """Sends nothing, so it does no harm to a parent process that has the same connection."""
+        self._socket.close()
+        clear_tls_errors()  # a failed read writes an alert
+
+    def _wait(self, writes: bool, timeout: float) -> Waits[None]:
+        if not (yield Wait([self._socket], writes, time.monotonic() + timeout)):
+            raise TimeoutError("timed out")
+
+    def _when_ready(self, timeout: float, call: Callable[..., T], *arguments: Any, writes: bool = False) -> Waits[T]:
+        while True:
+            try:
+                return call(*arguments)
+            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
+                full = isinstance(error, ssl.SSLWantWriteError) or (writes and isinstance(error, BlockingIOError))
+            yield from self._wait(full, timeout)
+
+    def handshake(self, timeout: float) -> Waits[bool]:
+        """False: it is not complete yet, and the next call goes on with it."""
+        with contextlib.suppress(TimeoutError):
+            if isinstance(self._socket, ssl.SSLSocket):
+                yield from self._when_ready(timeout, self._socket.do_handshake)
+            return True
+        return False
+
+    def exchange(self, request: bytes, timeout: float) -> Waits[Response]:
+        rest = memoryview(request)
+        try:
+            while rest:
+                rest = rest[(yield from self._when_ready(timeout, self._socket.send, rest, writes=True)):]
+        except (ConnectionError, ssl.SSLError):  # a node that refuses a large body answers and closes before its end
+            clear_tls_errors()
+        yield from self._wait(False, timeout)
+        while (response := self.reader.feed((yield from self._when_ready(timeout, self._socket.recv, 65536)))) is None:
+            pass
+        return response
+
+
+def _resume(one: Try, ready: list[socket.socket] | None) -> None:
+    try:
+        one.wait = one.work.send(ready)
+    except StopIteration as end:
+        one.outcome = end.value
+    except TransportError as error:
+        one.outcome = error
+
+
+def waits_of(tries: list[Try]) -> list[Wait]:
+    """Begins a new try. Returns what the one or two tries wait for, or nothing once one has ended."""
+    if tries and not tries[-1].wait and not tries[-1].outcome:
+        _resume(tries[-1], None)
+    return [] if not tries or tries[0].outcome or tries[-1].outcome else [one.wait for one in tries]
+
+
+def seconds_until(until: float, waits: list[Wait]) -> float:
+    return max(0, min(until, waits[0].until, waits[-1].until) - time.monotonic())
+
+
+def resume_all(tries: list[Try], descriptors: set[int]) -> None:
+    """Those with a socket that is ready, and those whose time is over. One try may take the other from the list."""
+    for one in list(tries):
+        ready = [each for each in one.wait.sockets if each.fileno() in descriptors]
+        if (ready or time.monotonic() >= one.wait.until) and one in tries:
+            _resume(one, ready)
+
+
+class SocketPool(BasePool[_Connection]):
+    def _connect(self, url: str, timeout: float) -> Waits[_Connection]:
+        node, waits = origin(url), self._connect_waits(url, timeout)
+        addresses = yield from _resolve(node.host, node.port, self._timeout)
+        connection = _Connection((yield from _dial(addresses, min(timeout, self._connect_timeout))), url, self._tls)
+        try:
+            while not (yield from connection.handshake(next(waits))):
+                pass
+        except BaseException:
+            connection.close()
+            raise
+        self._opened[url] += 1
+        return connection
+
+    def send(self, url: str, request: bytes, one: Try) -> Waits[Response]:
+        """Raises TransportError, also when the node is silent for the try's `timeout`."""
+        try:
+            connection = self._take(url) or (yield from self._connect(url, one.timeout))
+        except OSError as error:
+            raise ConnectError(error) from error
+        try:
+            self._begin(connection, one)
+            return (yield from connection.exchange(request, one.timeout))
+        except OSError as error:
+            raise TransportError(error) from error
+        finally:
+            self._end(url, connection)
+
+    def start(self, one: Try, request: bytes) -> None:
+        one.work = self.send(one.url, request, one)
+        one.cancel = one.work.close
+
+
+class Pool(SocketPool):
+    def start_aside(self, one: Try, request: bytes, then: Callable[[], None]) -> None:
+        def run() -> None:
+            self.start(one, request)
+            self.wait([one], math.inf)
+            then()
+
+        with contextlib.suppress(RuntimeError):  # the interpreter is ending, or may have no more threads
+            threading.Thread(target=run, name="ringfort-probe", daemon=True).start()
+
+    def wait(self, tries: list[Try], until: float) -> None:
+        """Carries the tries on until one of them has ended, or until that time."""
+        if not tries:
+            time.sleep(max(0, until - time.monotonic()))
+        while waits := waits_of(tries):
+            resume_all(tries, ready_within(waits, seconds_until(until, waits)))
+            if time.monotonic() >= until:
+                return
