@@ -1,20 +1,22 @@
-"""A small shop on Ringfort: sessions, carts, stock and a checkout. docs/shop.md walks through it. Run it to see two customers buy."""
+"""A small shop on Ringfort: customers, sessions, carts, stock and a checkout. docs/shop.md walks through it. Run it to see two customers buy."""
 from __future__ import annotations
 
 import contextlib
-import json
+import random
 import secrets
+import time
 from typing import Any
 
 from ringfort import Client, Conflict, Refused
 
 SESSION_S = 30 * 60
-BY_CUSTOMER = {"key_groups": {"delimiter": "/"}}
-TABLES: dict[str, dict[str, Any]] = {"products": {}, "sessions": {}, "carts": BY_CUSTOMER, "orders": BY_CUSTOMER, "locks": {}}
+GROUPED = {"key_groups": {"delimiter": "/"}}
+TABLES: dict[str, dict[str, Any]] = {"products": {}, "sessions": {}, "carts": GROUPED, "orders": GROUPED, "locks": {},
+                                     "customers": {}, "emails": {}, "cities": GROUPED, "reports": {}}
 
 
 class Shop:
-    """Names of customers and ids of orders are parts of keys and paths, so they must have none of "/", "~" and ":"."""
+    """Names of customers and cities, and ids of orders, are parts of keys and paths, so they must have none of "/", "~" and ":"."""
 
     def __init__(self, store: Client) -> None:
         self.store = store
@@ -24,24 +26,72 @@ class Shop:
             self.store.create_table(name, **settings)
 
     def read(self, table: str, key: str) -> Any:
-        item = self.store.get(key, "strong", table=table)
-        return item and json.loads(item.value)
+        return self.store.get_json(key, "strong", table=table)
+
+    # ---- Customers. docs/recipes.md says why a crash between any two writes does no harm.
+
+    def register(self, customer: str, email: str, city: str) -> bool:
+        """Makes or changes a customer. False: the address is somebody else's."""
+        while True:
+            with contextlib.suppress(Conflict):
+                record = (self.store.get(customer, "strong", table="customers") or
+                          self.store.put_json(customer, {"email": None, "city": None}, if_version="", table="customers"))
+                if not self.claim(email, customer):
+                    return False
+                self.store.put(f"{city}/{customer}", "", table="cities")
+                self.store.put_json(customer, {**record.json(), "email": email, "city": city}, if_version=record.version, table="customers")
+                return True
+            time.sleep(random.uniform(0, 0.2))  # two that want one address would otherwise stop each other again
+
+    def claim(self, email: str, customer: str) -> bool:
+        """A claim that its owner does not use is taken over. The new version of the owner's record keeps them from using it later."""
+        claim = self.store.get(email, "strong", table="emails")
+        if claim and claim.json() != customer and (owner := self.store.get(claim.json(), "strong", table="customers")):
+            if owner.json()["email"] == email:
+                return False
+            self.store.put(owner.key, owner.value, if_version=owner.version, table="customers")
+        self.store.put_json(email, customer, if_version=claim.version if claim else "", table="emails")
+        return True
+
+    def has(self, customer: str, field: str, value: str) -> bool:
+        return bool((self.read("customers", customer) or {}).get(field) == value)
+
+    def by_email(self, email: str) -> str | None:
+        customer = self.read("emails", email)
+        return str(customer) if customer and self.has(customer, "email", email) else None
+
+    def in_city(self, city: str) -> list[str]:
+        listed = [str(item.key).partition("/")[2] for item in self.store.items(f"{city}/", table="cities")]
+        return [customer for customer in listed if self.has(customer, "city", city)]
 
     # ---- Sessions
 
     def sign_in(self, customer: str) -> str:
         session = secrets.token_hex(16)
-        self.store.put(session, json.dumps(customer), ttl=SESSION_S, table="sessions")
+        self.store.put_json(session, customer, ttl=SESSION_S, table="sessions")
         return session
 
     def customer_of(self, session: str) -> str | None:
         return self.read("sessions", session) if self.store.touch(session, SESSION_S, table="sessions") else None
+
+    def sign_out(self, session: str) -> None:
+        with contextlib.suppress(Conflict):  # it is gone already
+            self.store.delete(session, if_exists=True, table="sessions")
 
     # ---- Products and carts
 
     def deliver(self, product: str, name: str, count: int) -> None:
         self.store.patch(product, [{"op": "init", "path": "", "value": {"name": name, "stock": 0, "holds": {}}},
                                    {"op": "incr", "path": "/stock", "value": count}], table="products")
+
+    def report(self) -> None:
+        """Notes the total stock. The fence keeps a process that has stalled from replacing a newer report."""
+        with self.store.lock("report/", ttl=10, table="locks") as lock:  # no customer has this name
+            total = sum(item.json()["stock"] for item in self.store.items(values=True, table="products"))
+            self.store.patch("stock", [{"op": "init", "path": "", "value": {}},
+                                       {"op": "incr", "path": "/fence", "value": 0, "max": lock.fence},
+                                       {"op": "add", "path": "/fence", "value": lock.fence},
+                                       {"op": "add", "path": "/total", "value": total}], table="reports")
 
     def put_in_cart(self, customer: str, product: str, count: int) -> None:
         if count < 1:
@@ -54,7 +104,7 @@ class Shop:
 
     def latest_orders(self, customer: str) -> list[Any]:
         """Ids that begin with the date give the orders their order."""
-        return [json.loads(item.value) for item in self.store.items(f"{customer}/", values=True, reverse=True, limit=20, table="orders")]
+        return [item.json() for item in self.store.items(f"{customer}/", values=True, reverse=True, limit=20, table="orders")]
 
     # ---- Checkout
 
@@ -64,7 +114,7 @@ class Shop:
         with self.store.lock(customer, ttl=10, table="locks"):
             if lines := self.cart(customer):
                 with contextlib.suppress(Conflict):
-                    self.store.put(key, json.dumps({"state": "pending", "lines": lines}), if_version="", table="orders")
+                    self.store.put_json(key, {"state": "pending", "lines": lines}, if_version="", table="orders")
             order = self.read("orders", key) or {"state": "empty", "lines": []}
             if order["state"] == "pending":
                 is_complete = all(self.take(line["product"], hold, line["count"]) for line in order["lines"])
@@ -105,10 +155,14 @@ def main() -> None:
         shop.deliver("teapot", "Blue teapot", 1)
         shop.deliver("mug", "Blue mug", 10)
         for name in ("ann", "bob"):
-            customer = shop.customer_of(shop.sign_in(name)) or ""
+            shop.register(name, f"{name}@example.com", "Cork")
+            session = shop.sign_in(shop.by_email(f"{name}@example.com") or "")
+            customer = shop.customer_of(session) or ""
             shop.put_in_cart(customer, "mug", 2)
             shop.put_in_cart(customer, "teapot", 1)
             print(f"{customer}: {shop.checkout(customer, secrets.token_hex(8))}")
+            shop.sign_out(session)
+        shop.report()
 
 
 if __name__ == "__main__":

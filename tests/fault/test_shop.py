@@ -35,7 +35,8 @@ def test_the_manual(cluster, tmp_path):
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     manual.follow(manual.read("shop.md"), tmp_path, variables(cluster))
     code = {line.strip() for file in SHOP.glob("*.py") for line in file.read_text().splitlines()}
-    quoted = {line.strip() for block in re.findall(r"```python\n(.*?)```", manual.read("shop.md"), re.S) for line in block.strip().splitlines()}
+    pages = manual.read("shop.md") + manual.read("recipes.md")
+    quoted = {line.strip() for block in re.findall(r"```python\n(.*?)```", pages, re.S) for line in block.strip().splitlines()}
     assert quoted and quoted <= code
 
 
