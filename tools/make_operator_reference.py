@@ -96,7 +96,7 @@ also ask a second node when the first is silent for 100 ms (`--late-after`). If 
   the message.
 * `watch` and `changes` leave a node that hangs after about three seconds.
 * With a [`local` table](regions.md), all these commands stay in the region of the first URL, if that has the address which `ringfort status` shows for its
-  node. Otherwise they cannot tell the region, and go on to any URL, but only after a failure.
+  node. Otherwise they cannot tell the region, and may go on to any URL, but never ask two at once.
 
 ## Profiles
 A profile keeps these options, so that commands need none. `ringfort init` writes one, and `ringfort profile use prod/profile.yaml` makes it the default.

@@ -6,7 +6,6 @@
 #include "cli/command/json.h"
 #include "http/client.h"
 
-#define RF_ITEM_OPTIONS " deadline tries late-after" /* of commands that use rf_cli_send_item */
 #define RF_POLLS_PER_LINE 10u /* of progress, which so comes every two seconds */
 
 /* Appends `before` and the percent-encoded value, unless that is NULL. */

@@ -191,7 +191,7 @@ static int run_put(struct rf_cli *cli)
 RF_COMMAND(put, .name = "put", .words = {"KEY VALUE", 2, 2}, .asks = RF_ANY_NODE, .run = run_put,
            .options = option_table,
            .takes = "table ttl w explain idempotency-key context if-match if-none-match key-file "
-                    "value-file" RF_ITEM_OPTIONS,
+                    "value-file deadline tries late-after",
            .help = "store a value; '-' reads it from standard input",
            .example = "put greeting hello --ttl 3600");
 
@@ -274,7 +274,8 @@ static int run_get(struct rf_cli *cli)
 }
 
 RF_COMMAND(get, .name = "get", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_get,
-           .options = option_table, .takes = "table strong explain raw key-file" RF_ITEM_OPTIONS,
+           .options = option_table,
+           .takes = "table strong explain raw key-file deadline tries late-after",
            .help = "print a value", .example = "get greeting --strong");
 
 static int delete_prefix(struct rf_cli *cli)
@@ -309,5 +310,5 @@ RF_COMMAND(
     del, .name = "del", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_del,
     .options = option_table,
     .takes =
-        "table w explain idempotency-key context if-match if-none-match key-file prefix yes" RF_ITEM_OPTIONS,
+        "table w explain idempotency-key context if-match if-none-match key-file prefix yes deadline tries late-after",
     .help = "delete a key, or all with a prefix", .example = "del greeting");

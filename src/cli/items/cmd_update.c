@@ -174,7 +174,7 @@ RF_COMMAND(
     patch, .name = "patch", .words = {"KEY PATCH", 2, 2}, .asks = RF_ANY_NODE, .run = run_patch,
     .options = option_table, .stands_apart = true,
     .takes =
-        "table ttl new-ttl return raw if-match if-none-match key-file patch-file idempotency-key" RF_ITEM_OPTIONS,
+        "table ttl new-ttl return raw if-match if-none-match key-file patch-file idempotency-key deadline tries late-after",
     .help = "change a value atomically by a JSON Patch; '-' reads it from standard input",
     .example = "patch order '[{\"op\":\"add\",\"path\":\"/state\",\"value\":\"sent\"}]'");
 
@@ -212,7 +212,7 @@ RF_COMMAND(
     incr, .name = "incr", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_incr,
     .options = option_table, .stands_apart = true,
     .takes =
-        "table by path min max ttl new-ttl if-match if-none-match key-file idempotency-key" RF_ITEM_OPTIONS,
+        "table by path min max ttl new-ttl if-match if-none-match key-file idempotency-key deadline tries late-after",
     .help = "add to a number atomically, and print the result; a missing one counts as 0",
     .example = "incr hits:ann --max 100 --new-ttl 1m");
 
@@ -233,6 +233,6 @@ static int run_touch(struct rf_cli *cli)
 
 RF_COMMAND(touch, .name = "touch", .words = {"KEY", 1, 1}, .asks = RF_ANY_NODE, .run = run_touch,
            .options = option_table, .stands_apart = true,
-           .takes = "table ttl if-match key-file" RF_ITEM_OPTIONS,
+           .takes = "table ttl if-match key-file deadline tries late-after",
            .help = "give an item a new time to live, and keep its value",
            .example = "touch session --ttl 1h");
