@@ -87,6 +87,14 @@ def test_a_release_leaves_nothing_out(project):
     assert re.search(r"FAILED +skips .*\nFAILED +nails .*hammer is missing: borrow one", project.run("release", code=1))
 
 
+@pytest.mark.slow
+def test_a_tool_that_is_too_old(project):
+    """Versions are compared as numbers: Python 3.11 is later than 3.9, and earlier than 3.100."""
+    project.write("tests/tools.txt", "hammer | python3 3.9 | | borrow one\nsaw | python3 3.100 | | buy a new one\n")
+    project.amend("steps", 'GROUPS["default"] = [Step("nails", "true", tools=("hammer",)), Step("planks", "true", tools=("saw",))]')
+    assert re.search(r"ok +nails .*\nFAILED +planks .*saw is too old .*Python 3.*: buy a new one", project.run(code=1))
+
+
 def test_a_name_installs_only_its_own_tools(project):
     project.write("tests/tools.txt", "hammer | sh | hammer |\nsaw | sh | saw |\n")
     project.write("tests/cluster/test_a.py", "import pytest\n" + "".join(
