@@ -73,7 +73,7 @@ def soak(name: str, arguments: str, old: str = "") -> Step:
 
 
 LINTERS = ("clang", "rust", "go", "linters", "ruff")
-CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
+CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript")
 CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
 FAULTY_PLUGINS = "bad_plugins quarantine"
@@ -119,7 +119,8 @@ ADDED_BY_RELEASE = {
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
-    "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"), soak("upgrade-0.3", "upgrade")],
+    "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"), soak("upgrade-0.3", "upgrade"),
+                replace(soak("clients-0.3", "clients"), tools=("go",))],
     "seeds": [soak("seeds", "sim 300")],
     "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 12", old="f701b920"),
                  soak("careless-0.3", "careless 16")],
