@@ -5,5 +5,6 @@ export PATH=/usr/lib/go/bin:$PATH GOCACHE=$PWD/build/go/cache GOPATH=$PWD/build/
 command -v go >/dev/null || { echo "go is not installed: run ./dev deps go"; exit 1; }
 ! gofmt -l "$@" | sed 's/$/: not formatted; run gofmt -w/' | grep . || exit 1
 dirname "$@" | sort -u | while read -r folder; do
+    [ ! -e "$folder/go.sum" ] || continue # its libraries would have to be downloaded
     (cd "$folder" && go vet .)
 done
