@@ -52,7 +52,8 @@ bool rf_sim_may_fail(const struct rf_sim *sim, const struct rf_sim_node *node,
         return true;
     }
     if (rf_sim_may_be_cut_off(sim, node->index)) { /* regions.md: the quorum lies beyond a cut */
-        return is_late || reply->rc == RF_QUORUM_UNAVAILABLE;
+        /* troubleshooting.md: silent members are not asked, even before they count as dead. */
+        return is_late || reply->rc == RF_QUORUM_UNAVAILABLE || reply->rc == RF_CIRCUIT_OPEN;
     }
     return is_late && (has_lost_performer(sim, op, reply) || is_overtaken(sim, node, op, reply) ||
                        has_partly_arrived(sim, op, reply));
