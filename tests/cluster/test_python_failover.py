@@ -11,8 +11,9 @@ import pytest
 import ringfort
 import trio
 from harness.clients import options, silent
-from harness.cluster import ROOT, until
+from harness.cluster import ROOT, Cluster, until
 from harness.proxy import Doors, Proxy, Request, problem
+from harness.regions import replication
 from harness.tables import make_table
 
 pytestmark = pytest.mark.slow
@@ -62,6 +63,21 @@ def test_a_write_without_a_key_leaves_a_node_that_has_not_got_it(shared, monkeyp
     with silent() as url:
         settings = in_order(monkeypatch, shared, [url, shared.nodes[0].url], idempotency_keys=False)
         assert sorted(at_once(kind, settings, 5, lambda store: store.incr(f"once/{kind}", deadline=60))) == [1, 2, 3, 4, 5]
+
+
+def test_the_first_writes_wait_for_their_region(monkeypatch):
+    """The first node performs requests, and never answers. A write that it gets before the ring is known counts again in the other region."""
+    with Cluster(2, regions=2) as world, Doors(world) as doors:
+        make_table(world, "visits", replication("local", eu=2, us=2))
+        doors.proxies[0].rule = doors.proxies[0].probe_rule = lambda request: request.forward() and doors.hold(request)
+        settings = in_order(monkeypatch, world, doors.urls[::2], table="visits")
+        for kind in ("threads", "asyncio", "trio"):
+            at_once(kind, settings, 4, lambda store: store.put("k", "1", deadline=60))
+        with ringfort.Client(**settings) as store:
+            with pytest.raises(ringfort.DeadlineExceeded):
+                store.get("k", deadline=0)
+            store.put("k", "1", deadline=60)
+        assert {request.proxy.url for request in doors.seen("POST")} == {doors.urls[2]}
 
 
 def test_a_node_is_used_again_after_a_probe(shared, monkeypatch):

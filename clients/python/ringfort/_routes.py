@@ -6,13 +6,14 @@ import time
 from typing import Any
 
 from ._http import Response
-from ._messages import Key, Request, Steps, _bytes, _some
+from ._messages import Key, Pause, Request, Steps, _bytes, _some
 from ._nodes import Nodes
 from ._ring import Ring
 
 RING_S = 60.0  # after which a client that routes reads the ring again: it says which nodes are alive
 REGIONS_S = 600.0  # the same for other clients, which only need to know whether a table is `local`
 RETRY_S = 1.0
+RING_PAUSES_S = (0.005, 0.01, 0.02, 0.03, 0.05)  # of a write that waits for the ring which another call is reading
 
 
 def _url_of(node: dict[str, Any]) -> str:
@@ -26,6 +27,7 @@ class Routes:
         self._members: list[str] = []  # URLs, from the last ring
         self._rings: dict[str, Ring] = {}  # by table
         self._regions: dict[str, str | None] = {}  # by table: where its requests stay, or None if they need not
+        self._unanswered: set[str] = set()  # tables whose ring has been asked for
         self._one_region_until = 0.0
 
     def has_choice(self) -> bool:
@@ -65,6 +67,7 @@ class Routes:
         return bool(table) and len(self.urls) > 1 and time.monotonic() >= self._one_region_until
 
     def _read_ring(self, table: str, prepares_write: bool) -> Steps[None]:
+        self._unanswered.add(table)
         self.due[table] = time.monotonic() + RETRY_S
         response = yield Request("GET", "/api/v1/ring", _some(table=table or None), table=table, prepares_write=prepares_write)
         if "nodes" in response.body:
@@ -76,16 +79,30 @@ class Routes:
             self._regions.setdefault(table, None)
             if not self._to_replicas and response.body.get("code") != "RF-TABLE-NOT-FOUND":
                 self.due[table] = time.monotonic() + REGIONS_S
+        self._unanswered.discard(table)
+
+    def _lacks_first_ring(self, table: str) -> bool:
+        return table in self._unanswered and table not in self._regions and self._may_stray(table)
+
+    def _await_first_ring(self, table: str) -> Steps[None]:
+        """A write that went ahead could be repeated in another region, and count twice. The call that has asked may have ended."""
+        for seconds in RING_PAUSES_S:
+            yield Pause(seconds)
+            if not self._lacks_first_ring(table):
+                return
+        yield from self._read_ring(table, prepares_write=True)
 
     def prepare(self, request: Request, tables: list[str]) -> Steps[None]:
-        """Gives the request its `table` and its `nodes`."""
+        """Gives the request its `table` and its `nodes`. Updates and conditions need no region, since a `local` table refuses them."""
         for table in tables:
             if time.monotonic() >= self.due.get(table, 0) and (self._to_replicas or self._may_stray(table)):
                 yield from self._read_ring(table, request.method != "GET")
+            elif request.method != "GET" and not request.needs_agreement and self._lacks_first_ring(table):
+                yield from self._await_first_ring(table)
             if self._regions.get(request.table) is None:
                 request.table = table
-            if request.method != "GET" and table not in self._regions and self._may_stray(table):
-                request.goes_alone = True  # another call is still reading the ring, and a key holds in one region only
+            if request.method != "GET" and not request.needs_agreement and table not in self._regions and self._may_stray(table):
+                request.goes_alone = True  # no node has given the ring, and a key holds in one region only
         if self._to_replicas and request.key:
             replicas = self.replicas(request.table, request.key)
             request.nodes, request.replicas = [_url_of(node) for node in replicas if node["alive"]], [node["name"] for node in replicas]
