@@ -91,7 +91,8 @@ also ask a second node when the first is silent for 100 ms (`--late-after`). If 
 `--deadline 2s` limits the whole command.
 
 * Updates and conditional writes get an idempotency key, once all members take one. A plain `put` or `del` gets one with several URLs or `--tries`, and then
-  needs a majority of the replicas; with `--w` it gets none.
+  needs a majority of the replicas; with `--w` it gets none. The nodes that stand in for `RINGFORT_URL` do not count as several URLs.
+  A write without a key goes on to them only if it has certainly not taken effect.
 * If a failed write may have taken effect, the command says so, and `-o json` prints `"write_outcome":"unknown"`. Repeat it with the `--idempotency-key` from
   the message.
 * `watch` and `changes` leave a node that hangs after about three seconds.

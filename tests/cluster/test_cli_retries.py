@@ -113,6 +113,16 @@ def test_all_nodes_from_the_environment(shared):
     assert code_of("ls", url=dead, urls=live) == code_of("ls", "--url", dead, url=dead) == code_of("hints", url=dead) == 69
 
 
+def test_nodes_that_stand_in_do_not_raise_the_quorum():
+    """A script that runs `dev env` has not asked for an idempotency key, which needs a majority."""
+    with Cluster(2) as pair:
+        make_table(pair, "lone", "replication: {n: 2, write_quorum: 1, read_quorum: 2}")
+        variables = {**environment(pair), "RINGFORT_URL": pair.nodes[0].url, "RINGFORT_URLS": ",".join(node.url for node in pair.nodes)}
+        pair.nodes[1].kill()
+        for words in (["put", "k", "v"], ["del", "k"]):
+            subprocess.run([BIN / "ringfort", *words, "--table", "lone"], env=variables, check=True)
+
+
 def test_a_local_table_keeps_its_region():
     """The other region gets no request for such a table, although it stands next in the list, and serves other tables."""
     with Cluster(regions=2) as world, Proxy(world, world.nodes[3:]) as far:

@@ -108,7 +108,7 @@ static const char *table_name(void)
 }
 
 /* A write with an idempotency key needs a majority of the replicas, as a condition does anyway. So a plain one gets none with --w, nor
- * with a single URL unless --tries asks for retries. */
+ * with a single URL unless --tries asks for retries. Spare URLs do not count: `dev env` sets them for scripts that know nothing of them. */
 static int send_write(struct rf_cli *cli, const char *method, const char *target,
                       struct rf_slice body, struct rf_http_result *result)
 {
@@ -119,7 +119,7 @@ static int send_write(struct rf_cli *cli, const char *method, const char *target
                                 .if_match = options.if_match,
                                 .if_none_match = options.if_none_match};
     bool                has_condition = options.if_match != NULL || options.if_none_match != NULL;
-    bool                wants_retries = cli->n_urls + cli->n_spare_urls > 1 || cli->tries > 1;
+    bool                wants_retries = cli->n_urls > 1 || cli->tries > 1;
     return rf_cli_send_item(cli, has_condition ? NULL : table_name(), call,
                             has_condition || (wants_retries && options.w == 0), result);
 }
