@@ -164,13 +164,13 @@ static void run_patches(struct rf_fold_queue *queue, struct fold *fold)
     queue->n_folded = n;
 }
 
-/* False: no memory. */
+/* A write that changes nothing goes as a delete, which full disks take. False: no memory. */
 static bool make_write(const struct rf_client_op *first, const struct fold *fold,
                        struct rf_client_op *ret_op)
 {
     const struct rf_folded *item = &fold->item;
     struct rf_client_op     op = {
-            .kind = item->exists || !item->has_changed ? RF_CLIENT_PUT : RF_CLIENT_DELETE,
+            .kind = item->exists && item->has_changed ? RF_CLIENT_PUT : RF_CLIENT_DELETE,
             .table = first->table,
             .row.value = item->exists && item->has_changed ? item->value : rf_slice(NULL, 0),
             .expiry_ms = item->expiry_ms == 0 ? RF_NEVER_EXPIRES : item->expiry_ms};

@@ -72,6 +72,12 @@ bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_p
     return true;
 }
 
+bool rf_idem_record_completes(const struct rf_row *record)
+{
+    return record->value.size > RF_IDEM_RECORD &&
+           (record->value.data[RF_IDEM_RECORD] & HAS_COMPLETIONS) != 0;
+}
+
 struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem, uint64_t token,
                                            const struct rf_row *row, struct rf_buf *space,
                                            struct rf_row *ret_record)

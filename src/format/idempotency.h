@@ -79,6 +79,8 @@ struct rf_row_proposal {
 void rf_row_proposal_encode(struct rf_buf *buf, const struct rf_row_proposal *proposal);
 /* ret_proposal borrows the bytes. False: they are none. */
 bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_proposal);
+/* Was the record of a conditional write made in a cluster with completions? */
+bool rf_idem_record_completes(const struct rf_row *record);
 /* The bytes behind the fields of a record that rf_idem_record_open takes. */
 static inline struct rf_slice rf_idem_record_rest(const struct rf_row *record)
 {

@@ -29,7 +29,8 @@ struct attempt {
 };
 
 struct rf_sim_folds {
-    bool                 is_excused; /* a loss was accepted */
+    bool                 is_excused;  /* a loss was accepted */
+    bool                 is_crashing; /* tries end because their node does */
     uint32_t             n_requests;
     struct request       requests[REQUESTS_MAX];
     uint32_t             shown[ITEMS];
@@ -91,7 +92,7 @@ static void check_try(struct rf_sim *sim, const struct attempt *attempt)
         if (!request->has_key && !patch->reply.outcome_unknown) {
             note_outcome(sim, attempt->number, REFUSED);
         }
-        if (sim->options.scenario == RF_SIM_CALM && request->has_key) {
+        if (sim->options.scenario == RF_SIM_CALM && request->has_key && !sim->folds->is_crashing) {
             rf_sim_violation(sim, "update %u failed without any fault: %s", attempt->number,
                              rf_rc_code(patch->reply.rc));
         }
@@ -245,7 +246,9 @@ void rf_sim_maybe_fold(struct rf_sim *sim, uint32_t node)
 void rf_sim_folds_lost(struct rf_sim *sim, uint32_t node)
 {
     for (uint32_t item = 0; sim->folds != NULL && item < ITEMS; item++) {
+        sim->folds->is_crashing = true;
         rf_fold_cancel(&sim->folds->queues[node * ITEMS + item]);
+        sim->folds->is_crashing = false;
     }
 }
 

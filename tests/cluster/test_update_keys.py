@@ -135,5 +135,5 @@ def test_a_try_that_has_lain_in_a_frozen_node():
 
 @pytest.mark.slow
 def test_the_model_needs_each_rule():
-    done = subprocess.run([sys.executable, ROOT / "tests/models/completions.py", "4000"], capture_output=True, text=True, check=False)
+    done = subprocess.run([sys.executable, ROOT / "tests/models/completions.py", "6000"], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -21,6 +21,7 @@ class Proposal(NamedTuple):
     row: Row | None
     decided: dict  # key: answer
     pending: dict
+    read: tuple = (0, 0)  # the version on which it rests
 
 
 class Replica:
@@ -89,17 +90,22 @@ class World:
         return Row(self.version_above(read.version), value) if value != read.value else None, answers
 
     def fold(self, keys):
-        agreed = None
+        agreed, checked = None, None
+        read = None
         for _ in range(6):
-            if not keys or not (read := (yield from self.read())):
+            if not keys or not (read := read if checked and self.dice.random() < 0.7 else (yield from self.read())):
                 continue
             row, answers = self.run_requests(keys, read)
-            ballot = self.clock = self.clock + 1
+            self.clock += 1
+            ballot = (self.clock + self.dice.choice([0, 0, 8])) * 1000 + self.clock  # some clocks are ahead
             if not (promises := (yield from self.prepare(ballot, read))):
                 continue
             last = max(promises, key=lambda one: one[0])[1]
             if last.row and last.row > read:
                 yield from self.agree(ballot, last)
+                continue
+            if not last.row and last.read > read.version and last.read != checked:
+                checked = last.read
                 continue
             is_decided = last.row == read or last == agreed or self.off == "decided"
             known = promises[0][2] | promises[1][2] | last.decided | (last.pending if is_decided else {})
@@ -109,9 +115,9 @@ class World:
                 self.answers += [(key, known[key]) for key in keys if key in known]
                 keys = [key for key in keys if key not in known]
             elif pending.keys() & keys:
-                if (yield from self.agree(ballot, Proposal(None, decided, pending))):
-                    agreed = Proposal(None, decided, pending)
-            elif (not row and self.off == "refusals") or (yield from self.agree(ballot, Proposal(row, decided, pending | answers))):
+                if (yield from self.agree(ballot, Proposal(None, decided, pending, read.version))):
+                    agreed = Proposal(None, decided, pending, read.version)
+            elif (not row and self.off == "refusals") or (yield from self.agree(ballot, Proposal(row, decided, pending | answers, read.version))):
                 self.answers += answers.items()
                 return
 

@@ -221,7 +221,7 @@ void rf_admit(struct rf_shard *shard, const struct rf_client_op *op)
     struct rf_slot *slot = refused == RF_OK ? rf_slot_acquire(shard) : NULL;
     shard->stats.reads += rf_client_reads(op->kind);
     shard->stats.writes += op->kind == RF_CLIENT_PUT || op->kind == RF_CLIENT_RESTORE;
-    shard->stats.deletes += op->kind == RF_CLIENT_DELETE;
+    shard->stats.deletes += op->kind == RF_CLIENT_DELETE && !op->changes_nothing;
     shard->stats.stamped += rf_op_is_stamped(op);
     if (slot == NULL) {
         refuse(shard, op, table, refused == RF_OK ? RF_OVERLOADED : refused);

@@ -221,6 +221,8 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
                                                    : idem->ballot,
         .proposed = keyed->proposed,
         .settles = idem->completes && keyed->is_passed && must_know(slot),
+        .is_passed = keyed->is_passed && inquires(slot) && slot->view->has_completions,
+        .checked_hlc = keyed->checked_hlc,
         .decided_hash = keyed->decided_hash,
     };
     slot->acks = (struct rf_counts){{0, 0}};
@@ -457,17 +459,28 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
     }
 }
 
-/* Has the record a row that may be decided, and that the client has not read? Not if a volatile table has lost the item since: a
- * plain delete may have followed that row. */
+/* Has the record a row that may be decided, and that the client has not read? Once the requests of its time are over, a plain write
+ * that has replaced its predecessor hides it. So may one that a volatile table has lost together with the item. */
 static bool has_unread_row(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     const struct rf_idem_record *seen = &slot->as.keyed.seen;
+    uint64_t followed = followed_by(seen->body).hlc, expected = slot->op.expects.hlc;
     uint64_t over_ms = rf_hlc_ms(seen->ballot.hlc) + 2 * shard->config.request_timeout_us / 1000 +
                        shard->config.max_ahead_ms;
-    bool is_lost = slot->table->is_volatile && slot->op.expects.hlc == 0 &&
-                   followed_by(seen->body).hlc != 0 && over_ms < shard->now.wall_ms;
-    return seen->version.hlc > slot->op.expects.hlc && seen->version.hlc != RF_NO_ROW.hlc &&
-           !is_lost;
+    bool is_replaced =
+        followed != 0 && (followed < expected || (slot->table->is_volatile && expected == 0));
+    return seen->version.hlc > expected && seen->version.hlc != RF_NO_ROW.hlc &&
+           !(is_replaced && over_ms < shard->now.wall_ms);
+}
+
+/* A proposal without a row may have replaced the record of one that the client has not read, after some of the promises were given.
+ * New promises show whether that row is still there. A coordinator that settles must wait for the receipt. */
+static bool may_hide_row(const struct rf_slot *slot)
+{
+    const struct rf_keyed *keyed = &slot->as.keyed;
+    uint64_t               read = followed_by(keyed->seen.body).hlc;
+    return keyed->seen.version.hlc == RF_NO_ROW.hlc &&
+           (keyed->settles || (read > slot->op.expects.hlc && read != keyed->checked_hlc));
 }
 
 /* Some requests of the write are completed. Unless this write has done that, it can never be decided. */
@@ -498,8 +511,9 @@ static void choose_proposal(struct rf_shard *shard, struct rf_slot *slot)
         rf_blob_drop(found.blob);
     } else if (has_unread_row(shard, slot)) {
         yield(shard, slot);
-    } else if (keyed->settles && keyed->seen.version.hlc == RF_NO_ROW.hlc) {
-        try_again(shard, slot); /* it may have followed the client's row, whose receipt will tell */
+    } else if (may_hide_row(slot)) {
+        slot->as.keyed.checked_hlc = followed_by(keyed->seen.body).hlc;
+        try_again(shard, slot);
     } else if (has_memory &&
                rf_completions_propose(slot, !keyed->settles && !rf_completions_must_decide(slot))) {
         accept_version(shard, slot);
@@ -647,6 +661,20 @@ static void keep_record(struct rf_slot *slot, const struct rf_row *row)
     slot->joined.row = *row;
 }
 
+/* Ballots of different agreements say nothing about each other. Before the cluster had completions, the version's own agreement went on
+ * where the common one had ended. */
+static int compare_records(const struct rf_slot *slot, const struct rf_row *a,
+                           const struct rf_row *b)
+{
+    const struct rf_row *records[2] = {a, b};
+    int                  ranks[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        bool is_common = rf_slice_eq(records[i]->key, rf_slice(slot->op.idem.hash, RF_IDEM_HASH));
+        ranks[i] = rf_idem_record_completes(records[i]) ? 2 : !is_common;
+    }
+    return ranks[0] != ranks[1] ? ranks[0] - ranks[1] : rf_ballot_compare(a->version, b->version);
+}
+
 /* With completions, a promise brings a list of records. Keeps the list, and returns the newest record of an agreement in it. */
 static struct rf_row keep_recalled(const struct rf_slot *slot, struct rf_replica *replica,
                                    const struct rf_row *answer)
@@ -662,7 +690,8 @@ static struct rf_row keep_recalled(const struct rf_slot *slot, struct rf_replica
     for (struct rf_row record; rf_completions_next(&list, &record);) {
         bool is_agreement = memcmp(record.key.data, slot->op.idem.hash, RF_IDEM_HASH) == 0 ||
                             memcmp(record.key.data, own, RF_IDEM_HASH) == 0;
-        if (is_agreement && rf_ballot_compare(record.version, newest.version) > 0) {
+        if (is_agreement &&
+            (!rf_row_exists(&newest) || compare_records(slot, &record, &newest) > 0)) {
             newest = record;
             newest.blob = answer->blob;
         }
@@ -682,6 +711,9 @@ static void note_promise(struct rf_slot *slot, struct rf_replica *replica, const
     rf_count(&keyed->promises, replica);
     rf_assert(rf_reach(slot->size, keyed->promises));
     int order = seen ? rf_ballot_compare(record.ballot, keyed->seen.ballot) : -1;
+    if (seen && slot->op.idem.completes && keyed->seen.ballot.hlc != 0) {
+        order = compare_records(slot, row, &slot->joined.row);
+    }
     if (order > 0) {
         keyed->seen = record;
     }

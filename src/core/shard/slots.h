@@ -165,6 +165,7 @@ struct rf_keyed {
     bool proposed;              /* replicas were asked to accept the client's row */
     bool
         settles; /* the item has gone on, and this try only finds out whether the client's row has won */
+    uint64_t checked_hlc;  /* a version that a majority has held before this try began */
     uint64_t decided_hash; /* of completions that a majority has accepted from us; 0: none */
 };
 

@@ -78,6 +78,7 @@ struct rf_clients {
     uint32_t                n_spares;
     uv_timer_t              sweep;
     uint64_t                swept_us, sweep_due_us; /* the last sweep, and the next one */
+    bool                    had_stalled;            /* before the last sweep */
     uint64_t                request_number;
     struct rf_usage         usage;
     struct rf_crowd         crowd;

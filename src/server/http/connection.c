@@ -85,22 +85,27 @@ static void on_ready(struct rf_conn *conn)
     }
 }
 
-/* A request may have lain in the socket while this node was suspended, and its client has long since sent it to another node. Once
- * the idempotency key is forgotten, it would take effect a second time. Returns whether the connection is closed for that reason. */
-static bool abort_after_stall(struct rf_http_conn *http)
+static bool has_stalled(struct rf_shard_host *host)
 {
-    struct rf_shard_host *host = http->host;
     uint64_t half_us = (uint64_t)host->base.server->config.limits.idempotency_window_ms * 500;
     uint64_t limit_us = half_us < STALL_MIN_US   ? STALL_MIN_US
                         : half_us < STALL_MAX_US ? half_us
                                                  : STALL_MAX_US;
     uint64_t due_us = host->clients->sweep_due_us;
-    bool     has_stalled =
-        due_us != 0 && http->ready && rf_loop_now(&host->base.loop).mono_us > due_us + limit_us;
-    if (has_stalled) {
+    return due_us != 0 && rf_loop_now(&host->base.loop).mono_us > due_us + limit_us;
+}
+
+/* A request may have lain in the socket while this node was suspended, and its client has long since sent it to another node. Once
+ * the idempotency key is forgotten, it would take effect a second time. Without TLS, that also holds for the connections that have
+ * waited to be accepted. Returns whether the connection is closed for that reason. */
+static bool abort_after_stall(struct rf_http_conn *http)
+{
+    bool is_stale = http->ready && (has_stalled(http->host) || (http->host->clients->had_stalled &&
+                                                                rf_conn_ssl(http->conn) == NULL));
+    if (is_stale) {
         rf_conn_abort(http->conn, "the node has stood still for too long");
     }
-    return has_stalled;
+    return is_stale;
 }
 
 static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
@@ -437,6 +442,7 @@ static void on_sweep(uv_timer_t *timer)
     rf_links_sweep(host);
     rf_store_release_idle(host->store);
     rf_relay_sweep(host);
+    host->clients->had_stalled = has_stalled(host);
     for (struct rf_http_conn *http = host->clients->conns; http != NULL; http = next) {
         next = http->next;
         if (!abort_after_stall(http)) {

@@ -199,6 +199,24 @@ static void a_refusal_stops_a_late_try(void **state)
     assert_int_equal(11, update(*state, 2, 2));
 }
 
+/* The plain write has the lower version, and was under way at the same time. */
+static void a_plain_write_is_not_undone_much_later(void **state)
+{
+    struct bench *bench = *state;
+    write_plainly(bench, 0, 5);
+    struct rf_event event = {.kind = RF_EV_CLIENT,
+                             .as.client = {.kind = RF_CLIENT_DELETE,
+                                           .table = TABLE,
+                                           .client = NODES,
+                                           .timestamp_ms = bench->now.wall_ms - 1,
+                                           .row = row_of_size(0)}};
+    (void)stall(bench, 1, is_commit);
+    put_event(bench, 1, 1, &event);
+    pass(bench, 10000);
+    assert_int_equal(1, update(bench, 1, 2));
+    assert_int_equal(6, update(bench, 1, 1));
+}
+
 static bool is_large(const struct delivery *one)
 {
     return one->event.as.message.row.value.size > 6000;
@@ -262,6 +280,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(accepted_and_not_shown, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_plain_write_after_the_decision, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_refusal_stops_a_late_try, set_up, free_tries),
+        cmocka_unit_test_setup_teardown(a_plain_write_is_not_undone_much_later, set_up, free_tries),
         cmocka_unit_test_setup_teardown(refusals_in_a_row, set_up, free_tries),
         cmocka_unit_test_setup_teardown(what_is_forgotten_when, set_up, free_tries),
         cmocka_unit_test_setup_teardown(the_cluster_gets_completions, set_up, free_tries),

@@ -15,7 +15,7 @@ static int set_up(void **state)
 static const struct rf_version nothing = {0, 0};
 
 /* A PUT of "key" that follows the version `expects`. With a value that begins with t, the item has a time to live; with l, what the
- * client has read has none. */
+ * client has read has none. An empty value stands for a refusal with a key. */
 static void start(struct bench *bench, uint32_t node, const char *value, struct rf_version expects)
 {
     struct rf_buf bytes = {0};
@@ -32,6 +32,7 @@ static void start(struct bench *bench, uint32_t node, const char *value, struct 
                       .versioning = RF_BY_CONDITION,
                       .expects = expects,
                       .lasts = value[0] == 'l',
+                      .changes_nothing = value[0] == 0,
                       .row = {.key = rf_slice(blob->data, 3),
                               .value = rf_slice(blob->data + 3, blob->size - 3),
                               .blob = blob}}};
@@ -375,6 +376,77 @@ static void a_winner_that_gave_way(void **state)
     assert_value(bench, 2, "lucky");
 }
 
+/* A rival completes the row on its own replica only, and the third one is down. */
+static void a_winner_with_one_receipt(void **state)
+{
+    struct bench *bench = *state;
+    bench->down[2] = true;
+    bench->lost = is_accept;
+    start(bench, 0, "a", nothing);
+    run(bench);
+    bench->lost = is_commit;
+    uint32_t n_accepts = bench->n_kept;
+    start(bench, 1, "b", nothing);
+    pass(bench, 10);
+    while (bench->n_kept > n_accepts) {
+        rf_event_drop(&bench->kept[--bench->n_kept].event);
+    }
+    deliver_kept(bench);
+    pass(bench, 1000);
+    assert_int_equal(1, bench->n_replies);
+    assert_int_equal(RF_OK, bench->replies[0].rc);
+}
+
+/* A row is decided in its version's own agreement. Then the common one gets a higher ballot, and the cluster gets completions. */
+static void two_agreements_before_completions(void **state)
+{
+    struct bench *bench = *state;
+    set_completions(bench, false);
+    struct rf_version before = write_now(bench, 0, "before", nothing).row.version;
+    bench->lost = is_commit;
+    start(bench, 0, "lucky", before);
+    run(bench);
+    bench->down[0] = true;
+    bench->lost = NULL;
+    assert_int_equal(RF_PRECONDITION_FAILED, write_now(bench, 1, "b", nothing).rc);
+    set_completions(bench, has_completions);
+    assert_int_equal(RF_PRECONDITION_FAILED, write_now(bench, 1, "late", before).rc);
+    assert_value(bench, 1, "lucky");
+}
+
+static bool is_of_node_0(const struct delivery *one)
+{
+    return one->from == 0 || one->to == 0;
+}
+
+/* Node 0 promises a high ballot, and then gets a newer row. On the others, a refusal with a lower ballot replaces that row's record. */
+static void a_promise_from_before_the_row(void **state)
+{
+    struct bench *bench = *state;
+    set_completions(bench, true);
+    bench->lost = is_commit;
+    start(bench, 2, "a", nothing);
+    run(bench);
+    bench->lost = is_of_node_0;
+    bench->shards[0]->clock.last += rf_hlc_make(50, 0);
+    start(bench, 0, "b", nothing);
+    run(bench);
+    for (uint32_t i = 0; i < 2; i++) { /* only node 0 gets the row */
+        if (bench->kept[i].to == 0) {
+            step(bench, 0, &bench->kept[i].event);
+        }
+        bench->kept[i].to = 0;
+    }
+    start(bench, 1, "", row_on(bench, 2)->version);
+    run(bench);
+    assert_int_equal(1, count_replies(bench, 1, RF_OK));
+    bench->down[2] = true;
+    deliver_kept(bench);
+    pass(bench, 100);
+    assert_int_equal(1, count_replies(bench, 1, RF_PRECONDITION_FAILED));
+    assert_value(bench, 0, "a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -392,6 +464,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(replaced_twice, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_loser_far_behind, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_winner_that_gave_way, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_promise_from_before_the_row, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_winner_with_one_receipt, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(two_agreements_before_completions, set_up, tear_down),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     has_completions = true;
