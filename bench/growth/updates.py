@@ -5,6 +5,7 @@ import http.client
 import json
 import statistics
 import time
+import uuid
 from collections.abc import Callable, Iterator
 
 from rig import Cluster, Figure, Rig
@@ -14,13 +15,18 @@ SALE = json.dumps([{"op": "incr", "path": "/stock", "value": -1, "min": 0}]).enc
 Buy = Callable[[Cluster, http.client.HTTPSConnection], bool]
 
 
+def new_key() -> dict[str, str]:
+    """The shipped clients send one with each update and conditional write."""
+    return {"Idempotency-Key": uuid.uuid4().hex}
+
+
 def by_update(cluster: Cluster, link: http.client.HTTPSConnection) -> bool:
-    return cluster.request(link, "PATCH", PATH + "mug", SALE)[0] == 200
+    return cluster.request(link, "PATCH", PATH + "mug", SALE, new_key())[0] == 200
 
 
 def by_condition(cluster: Cluster, link: http.client.HTTPSConnection) -> bool:
     version = json.loads(cluster.request(link, "GET", "/api/v1/item?key=mug&consistency=strong")[1])["version"]
-    return cluster.request(link, "PUT", PATH + "mug", b'{"stock":1000000}', {"If-Match": f'"{version}"'})[0] == 201
+    return cluster.request(link, "PUT", PATH + "mug", b'{"stock":1000000}', {"If-Match": f'"{version}"', **new_key()})[0] == 201
 
 
 def sales(cluster: Cluster, buy: Buy, seconds: float) -> int:
@@ -74,7 +80,9 @@ def measure(rig: Rig) -> Iterator[Figure]:
         yield Figure("32 buyers, 3 nodes: sales", sold / seconds, "a second", sales(cluster, by_condition, seconds) / seconds,
                      "a read and If-Match", aim="at least 5 times")
         yield Figure("a lone update", median_ms(lambda: by_update(cluster, link), 300), "ms",
-                     median_ms(lambda: cluster.request(link, "PUT", PATH + "mug", b'{"stock":1000000}', {"If-Match": "*"}), 300),
+                     median_ms(lambda: cluster.request(link, "PUT", PATH + "mug", b'{"stock":1000000}', {"If-Match": "*", **new_key()}), 300),
                      "a conditional write", aim="at most 1.2 times")
+        yield Figure("the same", median_ms(lambda: by_update(cluster, link), 300), "ms",
+                     median_ms(lambda: cluster.request(link, "PUT", PATH + "mug", b'{"stock":1000000}'), 300), "a plain write", aim="at most 3 times")
         yield Figure("the slowest patch of 128 KiB", slowest_patch_ms(cluster, link), "ms", aim="below 5")
         link.close()
