@@ -78,7 +78,6 @@ struct rf_clients {
     uint32_t                n_spares;
     uv_timer_t              sweep;
     uint64_t                swept_us, sweep_due_us; /* the last sweep, and the next one */
-    bool                    had_stalled;            /* before the last sweep */
     uint64_t                request_number;
     struct rf_usage         usage;
     struct rf_crowd         crowd;
@@ -95,6 +94,7 @@ struct rf_clients {
     /* Of api/items/list.c: the mean size of a row in the last ordered listing, without and with its value. */
     uint32_t listed_row_bytes[RF_LISTED_TABLES][2];
     bool     lacked_headroom; /* the cause of the last refusal of admit.c */
+    bool     had_stalled;     /* before the last sweep */
 };
 
 #endif
