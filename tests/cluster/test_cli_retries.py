@@ -54,7 +54,9 @@ def test_a_write_without_a_key_goes_to_one_node(shared, hanging):
     with silent() as frozen:
         assert CliDriver(shared, [frozen, shared.nodes[1].url], deadline=BEFORE_TIMEOUT)("put", key="one", value="1", w=1)
     line = CliDriver(shared, [hanging.url] * 3, deadline="4s", late_after="1ms").ask("put", key="one", value="2", w=1)
-    assert line["outcome"] == "unknown" and "before the deadline" in line["text"] and len(hanging.requests) == 1
+    assert line["outcome"] == "unknown" and "before the deadline" in line["text"]
+    # If connecting is late, the command asks for the ring before it turns to another node.
+    assert [request.method for request in hanging.requests if not request.target.startswith("/api/v1/ring")] == ["POST"]
 
 
 def test_a_refusal_waits_for_the_open_try(shared):
