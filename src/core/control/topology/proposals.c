@@ -3,6 +3,13 @@
 #include "base/mem.h"
 #include "core/control/machine.h"
 
+/* The map of a node that is gone may be that of the other side of a split. But one for which this node has voted is its own side's. */
+static bool may_take(const struct rf_control *control, uint64_t sender, struct rf_slice map)
+{
+    return !rf_map_is_gone(&control->maps.map, sender) ||
+           rf_slice_eq(map, rf_buf_slice(&control->agree.vote.map));
+}
+
 void rf_proposals_message(struct rf_control *control, const struct rf_message *message)
 {
     struct rf_reader reader = rf_reader(message->body);
@@ -26,7 +33,7 @@ void rf_proposals_message(struct rf_control *control, const struct rf_message *m
     } else if (kind == RF_MAP_FETCH) {
         rf_maps_fetch(control, message, epoch);
     } else if (kind == RF_MAP_HERE && epoch > rf_maps_newest(control)->epoch &&
-               !rf_map_is_gone(&control->maps.map, message->from)) {
+               may_take(control, message->from, reader.rest)) {
         rf_maps_here(control, reader.rest);
     }
 }

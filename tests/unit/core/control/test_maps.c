@@ -759,11 +759,24 @@ static void refusing_members_get_an_introduction(void **state)
     assert_non_null(rf_members_by_node(&cluster->controls[1]->members, 77 << 12));
 }
 
+/* A node that has just left may still carry out a command. Other maps of such a node are ignored, since they may be those of a split. */
+static void a_node_that_has_left_ends_its_proposal(void **state)
+{
+    struct cluster *cluster = *state;
+    for (uint32_t i = 0; i < 2; i++) {
+        cluster->controls[i]->maps.map.members[2].state = RF_MEMBER_LEFT;
+    }
+    command(cluster, 2, RF_TOPOLOGY_LEAVE, node_id(2));
+    deliver(cluster);
+    assert_one_map(cluster, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(changes_reach_all_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_of_two_proposals_wins, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_that_has_left_ends_its_proposal, set_up, tear_down),
         cmocka_unit_test_setup_teardown(commands_see_the_newest_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_commit_keeps_an_owner_for_each_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(minorities_change_nothing, set_up, tear_down),
