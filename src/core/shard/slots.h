@@ -133,6 +133,8 @@ struct rf_update {
     bool     rests;     /* the only owner that may perform the write was busy, and is asked again */
     uint64_t rest_us;   /* how long the request rested last; 0: not yet */
     bool     asks_former_owner; /* the agreed performer owns the key no longer */
+    bool
+        awaits_row; /* that one has performed the write: after a rest, the owners are asked again */
 };
 
 /* A step of a listing; list.c. */

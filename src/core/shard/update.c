@@ -61,6 +61,14 @@ static uint8_t performer_of(struct rf_shard *shard, struct rf_slot *slot)
     return replica->state == RF_REPLICA_DOWN ? 0 : (uint8_t)(replica - slot->replicas + 1);
 }
 
+/* Undoes what performer_of has added. */
+static void drop_former_owner(struct rf_slot *slot)
+{
+    if (slot->replicas[slot->n - 1].groups == 0) {
+        slot->n--;
+    }
+}
+
 /* Asks all owners for their records of the idempotency key. */
 static void recall(struct rf_shard *shard, struct rf_slot *slot)
 {
@@ -226,6 +234,16 @@ static void inform(struct rf_shard *shard, struct rf_slot *slot)
 
 #define REST_US 4000u /* doubles with each, up to an eighth of the time that the client waits */
 
+/* False: there is no timer. */
+static bool rest(struct rf_shard *shard, struct rf_slot *slot)
+{
+    struct rf_update *update = &slot->as.update;
+    uint64_t          most_us = shard->config.request_timeout_us / 8;
+    uint64_t          rest_us = update->rest_us == 0 ? REST_US : 2 * update->rest_us;
+    update->rest_us = rest_us < most_us ? rest_us : most_us;
+    return rf_slot_wait(shard, slot, update->rest_us);
+}
+
 /* No other owner may take the place of this one, which refuses the write because too much waits for its log or disk: it is asked
  * again, until the deadline. False: it cannot be waited for. */
 static bool waits_for_busy(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *owner)
@@ -234,16 +252,12 @@ static bool waits_for_busy(struct rf_shard *shard, struct rf_slot *slot, struct 
     const struct rf_peer *peer = rf_peer_of_replica(shard, owner);
     bool                  only = update->only == owner - slot->replicas + 1;
     bool                  busy = owner->status == RF_STORE_BUSY || owner->status == RF_STORE_FAILED;
-    uint64_t              most_us = shard->config.request_timeout_us / 8;
-    uint64_t              rest_us = update->rest_us == 0 ? REST_US : 2 * update->rest_us;
-    rest_us = rest_us < most_us ? rest_us : most_us;
     if (!only || !busy || peer == NULL || !rf_peer_takes(peer, slot->op.kind) ||
-        !rf_slot_wait(shard, slot, rest_us)) {
+        !rest(shard, slot)) {
         return false;
     }
     owner->state = RF_REPLICA_UNASKED;
     update->rests = true;
-    update->rest_us = rest_us;
     return true;
 }
 
@@ -392,9 +406,7 @@ static void take_row(struct rf_shard *shard, struct rf_slot *slot, const struct 
     rf_blob_drop(op->row.blob);
     op->row = answer->row;
     op->context = rf_slice(NULL, 0);
-    if (slot->replicas[slot->n - 1].groups == 0) {
-        slot->n--; /* see performer_of */
-    }
+    drop_former_owner(slot);
     rf_write_decided(shard, slot);
 }
 
@@ -449,7 +461,12 @@ static void on_performed(struct rf_shard *shard, struct rf_slot *slot, struct rf
     owner->status = (uint8_t)answer->status;
     if (update->asks_former_owner &&
         (answer->status == RF_STORE_CANNOT_SAY || answer->status == RF_STORE_NEEDS_ALL)) {
-        fail(shard, slot, RF_REPLICA_TIMEOUT);
+        /* The try for which it has performed the write may still be sending the row to the owners. */
+        drop_former_owner(slot);
+        update->awaits_row = answer->status == RF_STORE_CANNOT_SAY && rest(shard, slot);
+        if (!update->awaits_row) {
+            fail(shard, slot, RF_REPLICA_TIMEOUT);
+        }
     } else if (answer->status == RF_STORE_NEEDS_ALL && !update->needs_all) {
         update->needs_all = true;
         gather(shard, slot);
@@ -532,6 +549,10 @@ static void on_timer(struct rf_shard *shard, struct rf_slot *slot)
         advance(shard, slot);
     } else if (update->rests) {
         ask_again(shard, slot);
+    } else if (update->awaits_row) {
+        *update = (struct rf_update){.rest_us = update->rest_us};
+        reopen(shard, slot);
+        recall(shard, slot);
     }
 }
 

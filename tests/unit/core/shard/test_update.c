@@ -465,6 +465,60 @@ static void a_counter_waits_for_its_performer(void **state)
     assert_int_equal(1, set.n_values);
 }
 
+/* The performer of a write stays a member and owns nothing any more, while the row is still on its way to the others. A retry arrives. */
+static void retry_after_performer_gave_way(struct bench *bench)
+{
+    struct rf_member members[NODES];
+    struct rf_ring  *ring = NULL;
+    struct rf_view  *before = bench->view;
+    struct rf_table  table = test_table(TABLE);
+    table.keeps_siblings = table.performs_once = true;
+    table.side[0].copies = NODES - 1;
+    bench->lost = is_result;
+    write_as(bench, 0, "a", &nothing, 9);
+    run(bench);
+    for (uint32_t node = 0; node < NODES; node++) {
+        members[node] = before->ring->members[rf_ring_by_node(before->ring, test_node_id(node))];
+        members[node].vnodes = row_on(bench, node) == NULL ? members[node].vnodes : 0;
+    }
+    assert_rc_ok(rf_ring_build(members, NODES, before->ring->seed, &ring));
+    assert_rc_ok(rf_view_build(ring, 0, &table, 1, NULL, &bench->view));
+    for (uint32_t node = 0; node < NODES; node++) {
+        struct rf_event event = {.kind = RF_EV_VIEW, .as.view = bench->view};
+        step(bench, node, &event);
+    }
+    rf_ring_drop(ring);
+    rf_view_drop(before);
+    bench->lost = NULL;
+    write_as(bench, 1, "a", &nothing, 9);
+    run(bench);
+    pass(bench, 100);
+    assert_int_equal(0, bench->n_replies);
+}
+
+static void a_retry_waits_for_the_row_of_a_former_performer(void **state)
+{
+    struct bench *bench = *state;
+    retry_after_performer_gave_way(bench);
+    deliver_kept(bench);
+    pass(bench, 300);
+    assert_int_equal(2, bench->n_replies);
+    assert_true(bench->replies[1].rc == RF_OK && bench->replies[1].replayed);
+    assert_string_equal("a", letters(&bench->replies[1].row));
+}
+
+static void a_retry_stays_unknown_if_that_row_never_comes(void **state)
+{
+    struct bench *bench = *state;
+    retry_after_performer_gave_way(bench);
+    pass(bench, 2100);
+    assert_int_equal(2, bench->n_replies);
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(RF_REPLICA_TIMEOUT, bench->replies[i].rc);
+        assert_true(bench->replies[i].outcome_unknown);
+    }
+}
+
 /* When W owners have the change, it needs no answer of the one that performed it. */
 static void an_acknowledged_change_needs_no_performer(void **state)
 {
@@ -831,6 +885,10 @@ int main(void)
         TEST(a_busy_owner_that_leaves_is_replaced),
         TEST(an_owner_that_leaves_before_it_performs_is_replaced),
         TEST(a_performer_that_leaves_is_still_heard),
+        cmocka_unit_test_setup_teardown(a_retry_waits_for_the_row_of_a_former_performer,
+                                        set_up_counts, tear_down),
+        cmocka_unit_test_setup_teardown(a_retry_stays_unknown_if_that_row_never_comes,
+                                        set_up_counts, tear_down),
         cmocka_unit_test_setup_teardown(a_counter_waits_for_its_performer, set_up_counts,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_acknowledged_change_needs_no_performer, set_up_counts,
