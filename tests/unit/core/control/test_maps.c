@@ -771,12 +771,53 @@ static void a_node_that_has_left_ends_its_proposal(void **state)
     assert_one_map(cluster, 2);
 }
 
+/* Node 0 stores its state as a member of a recovered cluster from which node 2 has departed. Returns the format. */
+static uint8_t store_after_recovery(struct cluster *cluster, uint32_t features)
+{
+    struct rf_control *control = cluster->controls[0];
+    struct rf_event    tick = {.kind = RF_EV_TICK};
+    control->maps.map.epoch += RF_MAP_JUMP;
+    control->maps.map.features = features;
+    control->calls.departed[0].member = *rf_control_member(control, 2);
+    control->calls.n_departed = 1;
+    (void)rf_state_touch(control);
+    step(cluster, 0, &tick);
+    end_writes(cluster);
+    return cluster->stored[0]->data[0];
+}
+
+/* Release 0.3 reads formats up to 4, and a node may go back to it until all members are upgraded. */
+static void departed_members_are_stored_only_after_the_upgrade(void **state)
+{
+    assert_in_range(store_after_recovery(*state, RF_FEATURE_COMPLETIONS - 1), 2, 4);
+    assert_int_equal(5, store_after_recovery(*state, RF_FEATURES));
+}
+
+static void a_kept_state_of_format_5_opens(void **state)
+{
+    struct cluster *cluster = *state;
+    uint8_t         bytes[4096];
+    FILE           *file = fopen("tests/stored/cluster-state-5", "rbe");
+    assert_non_null(file);
+    size_t size = fread(bytes, 1, sizeof(bytes), file);
+    assert_int_equal(0, fclose(file));
+    rf_blob_drop(cluster->stored[0]);
+    cluster->stored[0] = rf_blob_copy(rf_slice(bytes, size));
+    restart_stored(cluster, 0, 2);
+    assert_int_equal(NODES, rf_control_map(cluster->controls[0])->n);
+    assert_int_equal(1, cluster->controls[0]->calls.n_departed);
+    assert_true(cluster->controls[0]->calls.departed[0].member.node == node_id(2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(changes_reach_all_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_of_two_proposals_wins, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_has_left_ends_its_proposal, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(departed_members_are_stored_only_after_the_upgrade, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_kept_state_of_format_5_opens, set_up, tear_down),
         cmocka_unit_test_setup_teardown(commands_see_the_newest_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_commit_keeps_an_owner_for_each_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(minorities_change_nothing, set_up, tear_down),
