@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from rig import Cluster, Figure, Rig
+from rig import PORT, Cluster, Figure, Rig
 
 LOG = "4GiB"
 
@@ -51,13 +51,24 @@ def follow(cluster: Cluster, keys: int) -> tuple[float, float]:
     return keys / (time.perf_counter() - began), n_lines / keys
 
 
-def write_costs(rig: Rig, change_log: str) -> tuple[float, float]:
-    """Writes a second, and microseconds of the nodes' processor time for each. The log is small, so that segments are reused if they may be."""
-    with rig.cluster(change_log=change_log) as cluster:
-        cluster.configure(lambda text: text.replace("storage: {", "storage: {wal_max: 32MiB, "))
-        cluster.fill("default", 80_000, 1000)
-        figures = cluster.bench("--mix", "0:100", "--stamps", "--connections", "64", "--value-bytes", "1000", "--seconds", "20" if rig.full else "6")
-        return figures["ops_per_s"], figures["cpu_us_per_op"]
+def write_costs(rig: Rig) -> Iterator[Figure]:
+    """Two clusters take short turns with the same writes, so that changes in the machine's speed affect both alike. The processor time
+    includes flushes and merges. The write-ahead log is small, so that its segments are reused if they may be."""
+    n_turns, n_writes = 100 if rig.full else 40, 5000
+    with rig.cluster() as logged, rig.cluster(change_log="0", port=PORT + 10) as plain:
+        rates: dict[Cluster, list[float]] = {logged: [], plain: []}
+        for cluster in rates:
+            cluster.configure(lambda text: text.replace("storage: {", "storage: {wal_max: 32MiB, "))
+            cluster.fill("default", 80_000, 1000)
+        before = {cluster: cluster.cpu_seconds() for cluster in rates}
+        for turn in range(n_turns):
+            for cluster in (logged, plain) if turn % 2 else (plain, logged):
+                rates[cluster].append(cluster.bench("--mix", "0:100", "--stamps", "--value-bytes", "1000", "--seed", str(turn),
+                                                    "--requests", str(n_writes))["ops_per_s"])
+        cpu_us = {cluster: (cluster.cpu_seconds() - before[cluster]) * 1e6 / (n_turns * n_writes) for cluster in rates}
+    yield Figure("writes of 1 KB", statistics.median(rates[logged]), "a second", statistics.median(rates[plain]), "without a change log",
+                 aim="at least 0.9 times")
+    yield Figure("a write's processor time", cpu_us[logged], "µs", cpu_us[plain], "without a change log", aim="at most 1.05 times")
 
 
 def measure(rig: Rig) -> Iterator[Figure]:
@@ -68,6 +79,4 @@ def measure(rig: Rig) -> Iterator[Figure]:
         rate, reads = follow(cluster, 1_000_000 if rig.full else 200_000)
         yield Figure("one reader that catches up", rate, "changes a second", aim="at least 10,000")
         yield Figure("one reader that keeps up: reads", reads, "for a change", aim="at most 1.2")
-    turns = [(write_costs(rig, LOG), write_costs(rig, "0")) for _ in range(3)]
-    for i, (name, unit, aim) in enumerate([("writes of 1 KB", "a second", "at least 0.9 times"), ("a write's processor time", "µs", "at most 1.1 times")]):
-        yield Figure(name, statistics.median(on[i] for on, _ in turns), unit, statistics.median(off[i] for _, off in turns), "without a change log", aim=aim)
+    yield from write_costs(rig)

@@ -36,10 +36,10 @@ def link_bytes(ports: Iterable[int]) -> int:
 class Cluster:
     """A running development cluster. Nodes are numbered from 0."""
 
-    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, options: list[str]) -> None:
-        self.programs, self.folder = programs, folder
+    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, options: list[str], port: int = PORT) -> None:
+        self.programs, self.folder, self.port = programs, folder, port
         self.env = {**os.environ, "RINGFORT_DEV_DIR": str(folder)}
-        for line in self.cli("dev", "up", "--port", str(PORT), *options).splitlines():
+        for line in self.cli("dev", "up", "--port", str(port), *options).splitlines():
             self.env.update(word.partition("=")[::2] for word in shlex.split(line, comments=True) if "=" in word)
 
     def cli(self, *words: str | pathlib.Path, stdin: str | None = None) -> str:
@@ -92,13 +92,13 @@ class Cluster:
 
     def peer_bytes(self) -> int:
         """What has passed the present links between the nodes."""
-        return link_bytes(PORT + 2 * node + 1 for node in range(len(self.pids())))
+        return link_bytes(self.port + 2 * node + 1 for node in range(len(self.pids())))
 
     def url(self, node: int = 0) -> str:
-        return f"https://127.0.0.1:{PORT + 2 * node}"
+        return f"https://127.0.0.1:{self.port + 2 * node}"
 
     def connect(self, node: int = 0) -> http.client.HTTPSConnection:
-        return http.client.HTTPSConnection("127.0.0.1", PORT + 2 * node, timeout=600, context=ssl.create_default_context(cafile=self.env["RINGFORT_CA"]))
+        return http.client.HTTPSConnection("127.0.0.1", self.port + 2 * node, timeout=600, context=ssl.create_default_context(cafile=self.env["RINGFORT_CA"]))
 
     def request(self, link: http.client.HTTPSConnection, method: str, path: str, body: bytes | None = None,
                 headers: dict[str, str] | None = None) -> tuple[int, bytes]:
@@ -125,12 +125,12 @@ class Rig(NamedTuple):
     full: bool  # larger sizes, instead of those for a quick look
 
     @contextmanager
-    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "") -> Iterator[Cluster]:
+    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "", port: int = PORT) -> Iterator[Cluster]:
         """It has the settings that `ringfort dev up` writes, unless `change_log` gives that log another size."""
         settings = ["--set", f"storage.change_log={change_log}"] if change_log else []
         with tempfile.TemporaryDirectory(prefix="ringfort-bench.") as work:
             folder = pathlib.Path(work, "cluster")
             try:
-                yield Cluster(self.programs, folder, ["--nodes", str(nodes), "--threads", str(threads), *settings])
+                yield Cluster(self.programs, folder, ["--nodes", str(nodes), "--threads", str(threads), *settings], port)
             finally:
                 subprocess.run([self.programs / "ringfort", "dev", "down", "--dir", folder], capture_output=True, check=False)
