@@ -53,14 +53,14 @@ static void ask_all(struct rf_shard *shard, struct rf_slot *slot, enum rf_store_
 }
 
 /* An agreement needs only a majority, so the first try asks no more replicas than that. The others are spares, and stay UNASKED.
- * False: nobody was asked, because this try needs all. A conditional write must expect rivals, all coordinators should choose the
- * same performer, and an explanation names every replica. */
+ * False: nobody was asked, because this try needs all. A conditional write must expect rivals,
+ * and an explanation names every replica. */
 static bool ask_majority(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_replica *chosen[RF_REPLICAS_MAX];
     uint32_t           n = majority(slot).in[0];
-    if (rf_op_is_conditional(&slot->op) || slot->table->performs_once || slot->explain != NULL ||
-        slot->size.in[1] != 0 || n == slot->n ||
+    if (rf_op_is_conditional(&slot->op) || slot->explain != NULL || slot->size.in[1] != 0 ||
+        n == slot->n ||
         shard->timers.n >= shard->timers.max / 2) { /* other requests need timers, too */
         return false;
     }
@@ -154,6 +154,12 @@ static bool inquires(const struct rf_slot *slot)
     return rf_op_is_conditional(&slot->op) && !slot->op.idem.whole;
 }
 
+/* From when on no request runs any more that had begun by this time on any node's clock. */
+static uint64_t requests_over_ms(const struct rf_shard *shard, uint64_t begun_ms)
+{
+    return begun_ms + 2 * shard->config.request_timeout_us / 1000 + shard->config.max_ahead_ms;
+}
+
 /* Until when replicas remember the agreement. The record of a version's own agreement contains a whole row. Only
  * requests that are under way ask for it, since all later ones expect a newer version. What is written after its end must have a
  * higher version, also when this one is ahead of the clock. A receipt is needed as briefly. */
@@ -162,8 +168,7 @@ static uint64_t remembered_until_ms(const struct rf_shard *shard, const struct r
     uint64_t ballot_ms = rf_hlc_ms(slot->op.idem.ballot.hlc);
     uint64_t version_ms = rf_hlc_ms(slot->op.row.version.hlc);
     uint64_t longest_ms = ballot_ms + rf_idem_window_ms(shard, slot->table);
-    uint64_t over_ms = (version_ms > ballot_ms ? version_ms : ballot_ms) +
-                       2 * shard->config.request_timeout_us / 1000 + shard->config.max_ahead_ms;
+    uint64_t over_ms = requests_over_ms(shard, version_ms > ballot_ms ? version_ms : ballot_ms);
     return (has_own_agreement(slot) || inquires(slot)) && over_ms < longest_ms ? over_ms
                                                                                : longest_ms;
 }
@@ -332,8 +337,8 @@ static void try_again(struct rf_shard *shard, struct rf_slot *slot)
 
 /* ---- From round to round --------------------------------------------------------------------- */
 
-/* The first owner on the ring that has promised, and can store the write: the same one for most coordinators. During a step, one that
- * stays is better, since the step may end before it is asked. */
+/* An owner that has promised, and can store the write. During a step, one that stays is better, since the step may end before it is
+ * asked. Among equals this node is best: that saves a round trip, and the write depends on no second node. */
 static uint64_t choose_performer(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     uint64_t choice = 0;
@@ -343,7 +348,8 @@ static uint64_t choose_performer(const struct rf_shard *shard, const struct rf_s
         const struct rf_peer    *peer = rf_peer_of_replica(shard, replica);
         bool                     able = peer != NULL && rf_peer_takes(peer, slot->op.kind);
         uint8_t                  groups = rf_slot_owner_groups(slot, replica->node);
-        uint32_t                 rank = 1u + 2u * able + ((groups & RF_OWNER_AFTER) != 0);
+        uint32_t                 rank = 1u + 4u * able + 2u * ((groups & RF_OWNER_AFTER) != 0) +
+                        (replica->node == shard->config.node);
         if (replica->promised && (groups & RF_OWNER_BEFORE) != 0 && rank > best) {
             choice = replica->node;
             best = rank;
@@ -465,9 +471,8 @@ static bool has_unread_row(const struct rf_shard *shard, const struct rf_slot *s
 {
     const struct rf_idem_record *seen = &slot->as.keyed.seen;
     uint64_t followed = followed_by(seen->body).hlc, expected = slot->op.expects.hlc;
-    uint64_t over_ms = rf_hlc_ms(seen->ballot.hlc) + 2 * shard->config.request_timeout_us / 1000 +
-                       shard->config.max_ahead_ms;
-    bool is_replaced =
+    uint64_t over_ms = requests_over_ms(shard, rf_hlc_ms(seen->ballot.hlc));
+    bool     is_replaced =
         followed != 0 && (followed < expected || (slot->table->is_volatile && expected == 0));
     return seen->version.hlc > expected && seen->version.hlc != RF_NO_ROW.hlc &&
            !(is_replaced && over_ms < shard->now.wall_ms);
@@ -495,7 +500,6 @@ static void end_completed(struct rf_shard *shard, struct rf_slot *slot, const st
         end_won(shard, slot);
         return;
     }
-    shard->stats.idempotency_replays++;
     rf_slot_reply(shard, slot, RF_PRECONDITION_FAILED, found);
     rf_slot_release(shard, slot);
 }

@@ -334,7 +334,11 @@ void rf_update_agreed(struct rf_shard *shard, struct rf_slot *slot)
     slot->as.update = (struct rf_update){0};
     slot->may_apply = false;
     reopen(shard, slot);
-    start(shard, slot);
+    if (slot->replayed) {
+        start(shard, slot);
+    } else { /* no earlier try had got as far, so the owners have nothing to recall */
+        recalled(shard, slot);
+    }
 }
 
 /* A write with fewer acknowledgements than the table's quorum goes on with as many owners, when the others are down or slow. Values

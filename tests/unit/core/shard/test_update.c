@@ -519,6 +519,24 @@ static void a_retry_stays_unknown_if_that_row_never_comes(void **state)
     }
 }
 
+static bool is_recall_or_update(const struct delivery *one)
+{
+    return one->event.as.message.kind == RF_MSG_RECALL ||
+           one->event.as.message.kind == RF_MSG_UPDATE;
+}
+
+/* After the agreement, a first try through an owner sends nothing but the new row. */
+static void an_owner_performs_its_first_tries_itself(void **state)
+{
+    struct bench *bench = *state;
+    bench->lost = is_recall_or_update;
+    for (uint8_t node = 0; node < NODES; node++) {
+        write_as(bench, node, "a", &nothing, node + 1);
+        assert_int_equal(RF_OK, only_reply(bench)->rc);
+    }
+    assert_int_equal(0, bench->n_kept);
+}
+
 /* When W owners have the change, it needs no answer of the one that performed it. */
 static void an_acknowledged_change_needs_no_performer(void **state)
 {
@@ -889,6 +907,8 @@ int main(void)
                                         set_up_counts, tear_down),
         cmocka_unit_test_setup_teardown(a_retry_stays_unknown_if_that_row_never_comes,
                                         set_up_counts, tear_down),
+        cmocka_unit_test_setup_teardown(an_owner_performs_its_first_tries_itself, set_up_counts,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_counter_waits_for_its_performer, set_up_counts,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_acknowledged_change_needs_no_performer, set_up_counts,
