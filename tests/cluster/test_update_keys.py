@@ -1,5 +1,6 @@
 """Updates and conditional writes with an Idempotency-Key (docs/clients.md), on five nodes."""
 import json
+import socket
 import subprocess
 import sys
 import time
@@ -76,6 +77,7 @@ def test_another_content_under_the_same_key(five):
         assert (answer.status_code, answer.json()["code"]) == (422, "RF-IDEMPOTENCY-CONFLICT")
     assert write(node, "PUT", "reused", keyed(2, If_Match="*"), "7", explain="true").status_code == 400
     assert node.value("reused", consistency="strong") == b"1"
+    until(lambda: node.metric("ringfort_idempotent_conflicts_total") == 5, "the conflicts are counted", 10)
 
 
 @pytest.mark.slow
@@ -116,20 +118,26 @@ def test_outcomes_outlast_restarts_and_move_with_their_item():
 
 
 @pytest.mark.slow
-def test_a_try_that_has_lain_in_a_frozen_node():
-    """The node wakes when the key is forgotten."""
-    with Cluster(3, {**SHORT_TIMEOUT, "limits.idempotency_window": "6s"}) as cluster:
+@pytest.mark.parametrize(("window", "grace"), [("6s", "10d"), ("10m", "12s")])
+def test_a_try_that_has_lain_in_a_frozen_node(window, grace):
+    """The node wakes when the key is forgotten, which either setting can cause. One try waits behind TLS, and one in the unix socket."""
+    with Cluster(3, {**SHORT_TIMEOUT, "limits.idempotency_window": window}) as cluster, socket.socket(socket.AF_UNIX) as local:
         frozen, other, _ = cluster.nodes
+        (cluster.dir / "t.yaml").write_text(f"version: 1\ntable: t\ntombstone_grace: {grace}\n")
+        cluster.ask(frozen, "table", "apply", cluster.dir / "t.yaml")
         raw, body = Raw(frozen.port, cluster.dir / "ca.crt"), json.dumps([COUNT])
         raw.send("GET /health/ready HTTP/1.1\r\nHost: n1\r\n\r\n")
         assert raw.response()[0] == 200
         frozen.freeze()
-        raw.send(f"PATCH /api/v1/item?key=k HTTP/1.1\r\nHost: n1\r\nAuthorization: Bearer {cluster.token}\r\nIdempotency-Key: 1\r\n"
-                 f"Content-Length: {len(body)}\r\n\r\n{body}")
-        assert until(lambda: patch(other, "k", COUNT, headers=keyed(1)), "another node takes it").text == "1"
-        time.sleep(7)
+        request = (f"PATCH /api/v1/tables/t/items/k HTTP/1.1\r\nHost: n1\r\nAuthorization: Bearer {cluster.token}\r\nIdempotency-Key: 1\r\n"
+                   f"Content-Length: {len(body)}\r\n\r\n{body}")
+        raw.send(request)
+        local.connect(str(frozen.dir / "data/admin.sock"))
+        local.sendall(request.encode())
+        assert until(lambda: patch(other, "k", COUNT, table="t", headers=keyed(1)), "another node takes it").text == "1"
+        time.sleep(8)
         frozen.thaw()
-        assert until(lambda: patch(Node(cluster, 0), "k", COUNT, headers=keyed(2)), "the node serves again").text == "2"
+        assert until(lambda: patch(Node(cluster, 0), "k", COUNT, table="t", headers=keyed(2)), "the node serves again").text == "2"
         raw.close()
 
 

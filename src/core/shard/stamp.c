@@ -78,7 +78,5 @@ struct rf_version rf_stamp_above(struct rf_shard *shard, struct rf_version stamp
  * what was deleted meanwhile (S114). */
 uint64_t rf_idem_window_ms(const struct rf_shard *shard, const struct rf_table *table)
 {
-    uint64_t half_ms = table->tombstone_grace_ms / 2;
-    uint64_t most_ms = shard->config.idempotency_window_ms;
-    return half_ms != 0 && half_ms < most_ms ? half_ms : most_ms;
+    return rf_table_idem_window_ms(table, shard->config.idempotency_window_ms);
 }

@@ -59,7 +59,8 @@ struct rf_failure_log {
 /* patch_queue.h */
 struct rf_updates {
     struct rf_patch_queue *queues[RF_UPDATE_BUCKETS];
-    uint64_t               count, writes; /* since the start of the node */
+    uint64_t               replays, conflicts; /* requests whose idempotency key had a completion */
+    uint64_t               count, writes;      /* since the start of the node */
 };
 
 struct rf_clients {

@@ -85,14 +85,22 @@ static void on_ready(struct rf_conn *conn)
     }
 }
 
+static uint64_t shortest_idem_window_ms(const struct rf_shard_host *host)
+{
+    const struct rf_view *view = rf_shard_view(host->shard);
+    uint64_t window_ms = (uint64_t)host->base.server->config.limits.idempotency_window_ms;
+    for (uint32_t i = 0; view != NULL && i < view->n_tables; i++) {
+        window_ms = rf_table_idem_window_ms(&view->tables[i], window_ms);
+    }
+    return window_ms;
+}
+
 static bool has_stalled(struct rf_shard_host *host)
 {
-    uint64_t half_us = (uint64_t)host->base.server->config.limits.idempotency_window_ms * 500;
-    uint64_t limit_us = half_us < STALL_MIN_US   ? STALL_MIN_US
-                        : half_us < STALL_MAX_US ? half_us
-                                                 : STALL_MAX_US;
-    uint64_t due_us = host->clients->sweep_due_us;
-    return due_us != 0 && rf_loop_now(&host->base.loop).mono_us > due_us + limit_us;
+    uint64_t due_us = host->clients->sweep_due_us, now_us = rf_loop_now(&host->base.loop).mono_us;
+    uint64_t late_us = due_us != 0 && now_us > due_us ? now_us - due_us : 0;
+    return late_us > STALL_MIN_US &&
+           (late_us > STALL_MAX_US || late_us / 1000 > shortest_idem_window_ms(host) / 2);
 }
 
 /* A request may have lain in the socket while this node was suspended, and its client has long since sent it to another node. Once
@@ -545,6 +553,8 @@ static void count_answers(const struct rf_shard_host *host, struct rf_shard_host
     stats->limited = host->clients->quota.refused;
     stats->updates = host->clients->updates.count;
     stats->update_writes = host->clients->updates.writes;
+    stats->shard.idempotency_replays += host->clients->updates.replays;
+    stats->shard.idempotency_conflicts += host->clients->updates.conflicts;
     memcpy(stats->http_by_class, host->clients->by_class, sizeof(stats->http_by_class));
 }
 

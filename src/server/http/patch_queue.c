@@ -31,6 +31,10 @@ static void free_queue(struct rf_patch_queue *queue)
 
 static void end_task(void *user, struct rf_patch *patch)
 {
+    struct rf_updates *updates = &rf_shard_host_of(user)->clients->updates;
+    bool               is_conflict = patch->answer.rc == RF_IDEMPOTENCY_CONFLICT;
+    updates->replays += patch->reply.replayed && !is_conflict;
+    updates->conflicts += patch->reply.replayed && is_conflict;
     rf_task_end(user, &rf_patch_task_of(patch)->task);
 }
 
