@@ -521,7 +521,7 @@ static void a_retry_stays_unknown_if_that_row_never_comes(void **state)
 
 static bool is_recall_or_update(const struct delivery *one)
 {
-    return one->event.as.message.kind == RF_MSG_RECALL ||
+    return one->event.as.message.mode == RF_WRITE_RECALL ||
            one->event.as.message.kind == RF_MSG_UPDATE;
 }
 
