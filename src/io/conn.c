@@ -13,23 +13,19 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/dial.h"
+#include "io/loop_private.h"
 #include "io/resolver.h"
 #include "io/tls.h"
 
 #define KEEPALIVE_S 30u
 #define CONN_MAGIC 0x434f4e4eu
-#define READ_SIZE (64u * 1024)
-#define WAITING_MAX (16u * 1024) /* bytes that were read, and wait for the reads of other sockets */
-#define PLAIN_SIZE (16u * 1024)  /* one TLS record */
-#define HELLO_MAX (16u * 1024)   /* bytes of a client's first message */
-#define HELLO_HEADER 9u          /* of its record, 5 bytes, and of the message, 4 */
-#define KEEP_MAX (256u * 1024)   /* bytes of a buffer that is kept for the next answer */
+#define HELLO_MAX (16u * 1024) /* bytes of a client's first message */
+#define HELLO_HEADER 9u        /* of its record, 5 bytes, and of the message, 4 */
+#define KEEP_MAX (256u * 1024) /* bytes of a buffer that is kept for the next answer */
 #define PIECE                                                                                      \
     (64u * 1024)         /* bytes that are encrypted before they are sent: they stay in the cache */
 #define SHORT_SIZE 2048u /* bytes of output that share the buffer of encrypted bytes, … */
 #define SHORTS_MAX 32u   /* … with so many connections */
-#define GATHER_READS 3u  /* in one turn: the thread is busy */
-#define GATHER_US 600u   /* after so long, what has gathered is sent although more input comes */
 #define BACKLOG_MAX (4u * 1024 * 1024) /* bytes waiting for a slow reader: then reading stops */
 
 struct write_job {
@@ -82,42 +78,10 @@ static void give_back(struct rf_loop *loop, struct rf_buf *buf)
     }
 }
 
-/* ---- The loop ----------------------------------------------------------------------------- */
+/* ---- End of a turn ------------------------------------------------------------------------ */
 
 static void            flush_conn(struct rf_conn *conn);
 static struct rf_conn *send_short_output(struct rf_conn *conn);
-static void            take_reads(struct rf_reads *reads);
-
-/* Decides once in a turn, so that the log and all links go on together. */
-bool rf_loop_gathers(struct rf_loop *loop)
-{
-    struct rf_gathering *gathering = &loop->gathering;
-    if (!gathering->decided) {
-        bool began = uv_is_active((uv_handle_t *)&gathering->poll_again) != 0;
-        gathering->since_us = began ? gathering->since_us : rf_loop_now(loop).mono_us;
-        gathering->goes_on = gathering->n_reads >= (began ? 1 : GATHER_READS) &&
-                             rf_clock_now().mono_us - gathering->since_us < GATHER_US;
-        gathering->decided = true;
-    }
-    return gathering->goes_on;
-}
-
-/* While an idle handle is active, libuv polls without sleeping. */
-static void on_idle(uv_idle_t *handle)
-{
-    (void)handle;
-}
-
-static void end_gathering_turn(struct rf_gathering *gathering)
-{
-    if (gathering->decided && gathering->goes_on) {
-        uv_idle_start(&gathering->poll_again, on_idle);
-    } else {
-        uv_idle_stop(&gathering->poll_again);
-    }
-    gathering->decided = false;
-    gathering->n_reads = 0;
-}
 
 /* Returns the next connection whose output is to be sent now; NULL: there is none. Links come before clients. */
 static struct rf_conn *take_dirty(struct rf_loop *loop)
@@ -132,12 +96,8 @@ static struct rf_conn *take_dirty(struct rf_loop *loop)
     return conn;
 }
 
-static void on_prepare(uv_prepare_t *handle)
+void rf_conns_flush(struct rf_loop *loop)
 {
-    struct rf_loop *loop = handle->data;
-    if (loop->on_turn != NULL) {
-        loop->on_turn(loop->turn_user);
-    }
     while (loop->gathering.dirty != NULL && !rf_loop_gathers(loop)) {
         flush_conn(take_dirty(loop));
     }
@@ -147,62 +107,6 @@ static void on_prepare(uv_prepare_t *handle)
     for (struct rf_conn *conn = take_dirty(loop); conn != NULL; conn = take_dirty(loop)) {
         flush_conn(conn);
     }
-    end_gathering_turn(&loop->gathering);
-    loop->busy_us = loop->now_known ? rf_clock_now().mono_us - loop->now.mono_us : 0;
-    loop->worked_us += loop->busy_us;
-    loop->now_known = false; /* the loop may sleep now */
-}
-
-static void on_check(uv_check_t *handle)
-{
-    take_reads(handle->data);
-}
-
-struct rf_time rf_loop_now(struct rf_loop *loop)
-{
-    if (!loop->now_known) {
-        loop->now = rf_clock_now();
-        loop->now_known = true;
-    }
-    return loop->now;
-}
-
-struct rf_result rf_loop_init(struct rf_loop *loop)
-{
-    *loop = (struct rf_loop){0};
-    loop->reads.space = rf_mem_alloc(WAITING_MAX + READ_SIZE);
-    loop->plain_space = rf_mem_alloc(PLAIN_SIZE);
-    if (loop->reads.space == NULL || loop->plain_space == NULL || uv_loop_init(&loop->uv) != 0) {
-        rf_mem_free(loop->reads.space);
-        rf_mem_free(loop->plain_space);
-        return rf_result(RF_NO_MEMORY);
-    }
-    uv_prepare_init(&loop->uv, &loop->flush);
-    loop->flush.data = loop;
-    uv_idle_init(&loop->uv, &loop->gathering.poll_again);
-    uv_unref((uv_handle_t *)&loop->gathering.poll_again);
-    uv_check_init(&loop->uv, &loop->reads.after_poll);
-    loop->reads.after_poll.data = &loop->reads;
-    uv_check_start(&loop->reads.after_poll, on_check);
-    uv_unref((uv_handle_t *)&loop->reads.after_poll);
-    uv_prepare_start(&loop->flush, on_prepare);
-    uv_unref((uv_handle_t *)&loop->flush);
-    return rf_result(RF_OK);
-}
-
-void rf_loop_fini(struct rf_loop *loop)
-{
-    rf_assert(loop->n_conns == 0 && loop->reads.n == 0);
-    uv_close((uv_handle_t *)&loop->reads.after_poll, NULL);
-    uv_close((uv_handle_t *)&loop->flush, NULL);
-    uv_close((uv_handle_t *)&loop->gathering.poll_again, NULL);
-    uv_run(&loop->uv, UV_RUN_DEFAULT);
-    int rc = uv_loop_close(&loop->uv);
-    rf_assert(rc == 0);
-    rf_spares_fini(&loop->spares);
-    rf_buf_fini(&loop->cipher);
-    rf_mem_free(loop->reads.space);
-    rf_mem_free(loop->plain_space);
 }
 
 /* ---- Life --------------------------------------------------------------------------------- */
@@ -624,7 +528,7 @@ static void decrypt_in(struct rf_conn *conn)
     while (!conn->closing && !conn->close_after_flush) {
         size_t n = 0;
         clear_errors();
-        if (SSL_read_ex(conn->ssl, conn->loop->plain_space, PLAIN_SIZE, &n) == 1) {
+        if (SSL_read_ex(conn->ssl, conn->loop->plain_space, RF_LOOP_PLAIN_SIZE, &n) == 1) {
             deliver(conn, rf_slice(conn->loop->plain_space, n));
             if (conn->io.in_size == 0 && SSL_has_pending(conn->ssl) == 0) {
                 return; /* the next read would find nothing */
@@ -700,7 +604,7 @@ static void take_input(struct rf_conn *conn, struct rf_slice bytes)
 }
 
 /* Hands out what was read. The connections still exist, because libuv ends closed ones only after the check of a turn. */
-static void take_reads(struct rf_reads *reads)
+void rf_conns_take_reads(struct rf_reads *reads)
 {
     for (uint32_t i = 0; i < reads->n; i++) {
         take_input(reads->list[i].conn, reads->list[i].bytes);
@@ -725,8 +629,8 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *space)
         reads->list[reads->n++].bytes = rf_slice(space->base, (size_t)size);
         reads->size += (size_t)size;
     }
-    if (size < 0 || reads->n == RF_READS_MAX || reads->size > WAITING_MAX) {
-        take_reads(reads);
+    if (size < 0 || reads->n == RF_READS_MAX || reads->size > RF_LOOP_WAITING_MAX) {
+        rf_conns_take_reads(reads);
     }
     if (size == UV_EOF && !conn->lingering && !conn->closing) {
         end_input(conn);
@@ -739,8 +643,8 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_space)
 {
     const struct rf_reads *reads = &((const struct rf_conn *)handle->data)->loop->reads;
     (void)suggested;
-    rf_assert(reads->size <= WAITING_MAX);
-    *ret_space = uv_buf_init((char *)reads->space + reads->size, READ_SIZE);
+    rf_assert(reads->size <= RF_LOOP_WAITING_MAX);
+    *ret_space = uv_buf_init((char *)reads->space + reads->size, RF_LOOP_READ_SIZE);
 }
 
 static void start_reading(struct rf_conn *conn)
@@ -794,11 +698,11 @@ void rf_conn_read_ahead(struct rf_conn *conn)
     uv_buf_t   space;
     rf_assert(conn->magic == CONN_MAGIC && conn->busy == 0);
     if (!conn->paused || conn->closing || conn->close_after_flush || conn->ended ||
-        conn->in.size >= PLAIN_SIZE || has_read(conn) ||
+        conn->in.size >= RF_LOOP_PLAIN_SIZE || has_read(conn) ||
         uv_fileno((uv_handle_t *)&conn->tcp, &fd) != 0) {
         return;
     }
-    on_alloc((uv_handle_t *)&conn->tcp, READ_SIZE, &space);
+    on_alloc((uv_handle_t *)&conn->tcp, RF_LOOP_READ_SIZE, &space);
     ssize_t size = read(fd, space.base, space.len);
     if (size > 0) { /* libuv finds the end of a connection when reading goes on */
         conn->loop->gathering.n_reads++;

@@ -108,7 +108,6 @@ static inline uint32_t rf_meeting(uint32_t owners, uint32_t quorum)
 {
     return owners >= quorum ? owners + 1 - quorum : 1;
 }
-/* May two regions decide without each other, now or after the change under way? Both could then meet the same condition. */
 /* For how long the table remembers idempotency keys. A later retry could bring back an item whose tombstone is purged.
  * @param most_ms limits.idempotency_window */
 static inline uint64_t rf_table_idem_window_ms(const struct rf_table *table, uint64_t most_ms)
@@ -117,6 +116,7 @@ static inline uint64_t rf_table_idem_window_ms(const struct rf_table *table, uin
     return half_ms != 0 && half_ms < most_ms ? half_ms : most_ms;
 }
 
+/* May two regions decide without each other, now or after the change under way? Both could then meet the same condition. */
 static inline bool rf_table_is_local(const struct rf_table *table)
 {
     return table->side[0].regions.scope == RF_QUORUM_LOCAL ||

@@ -339,4 +339,15 @@ bool rf_slot_has(const struct rf_slot *slot, enum rf_replica_state state);
 /* Has every replica that is not down refused for lack of room? Gossip tells of full disks in advance, but not of full storage engines. */
 bool rf_slot_found_no_room(const struct rf_slot *slot);
 
+/* Has a replica refused the version for this reason? */
+static inline bool rf_slot_is_refused(const struct rf_slot *slot, enum rf_store_status why)
+{
+    for (uint32_t r = 0; r < slot->n; r++) {
+        if (slot->replicas[r].refused && slot->replicas[r].status == why) {
+            return true;
+        }
+    }
+    return false;
+}
+
 #endif

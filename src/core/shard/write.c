@@ -7,6 +7,7 @@
  * shown the first stamp. So the coordinator then asks for newer versions first (COMPARE), and lets the replicas store the
  * row afterwards (MERGE). These modes are enum rf_apply_mode in store_api/store_op.h. */
 #include "core/shard/ask.h"
+#include "core/shard/hints.h"
 #include "core/shard/requests.h"
 
 /* ---- The version ---------------------------------------------------------------------------- */
@@ -245,123 +246,6 @@ void rf_write_decided(struct rf_shard *shard, struct rf_slot *slot)
     rf_write_send(shard, slot, RF_APPLY_MERGE);
 }
 
-/* ---- Hints ---------------------------------------------------------------------------------- */
-
-/* Returns the node that keeps a hint: the next live member on the ring that is no replica, in the target's region. `skip` gives each missing
- * replica a different one. Without such a member this node keeps the hint (S40). */
-static uint64_t stand_in(struct rf_shard *shard, struct rf_slot *slot, uint64_t target,
-                         uint32_t skip)
-{
-    const struct rf_ring *ring = slot->view->ring;
-    uint64_t              region = ring->regions[rf_ring_by_node(ring, target)];
-    uint16_t              walked[2 * RF_REPLICAS_MAX];
-    uint32_t              position = rf_ring_find(ring, slot->token);
-    uint32_t              n = rf_ring_walk(ring, position, walked, 2 * RF_REPLICAS_MAX);
-    for (uint32_t i = 0; i < n; i++) {
-        uint64_t              node = ring->members[walked[i]].node;
-        const struct rf_peer *peer = rf_peer_of(shard, node);
-        bool usable = node == shard->config.node || (peer != NULL && !peer->dead && !peer->broken &&
-                                                     rf_peer_takes(peer, RF_CLIENT_PUT));
-        if (rf_slot_replica(slot, node) == NULL && ring->regions[walked[i]] == region && usable &&
-            skip-- == 0) {
-            return node;
-        }
-    }
-    return shard->config.node;
-}
-
-/* The stand-in has not acknowledged the hint, so this node keeps it. */
-static void hint_here(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
-{
-    rf_assert(replica->state == RF_REPLICA_HINTING);
-    replica->state = RF_REPLICA_FAILED;
-    rf_ask_hint(shard, slot, shard->config.node, replica->node);
-}
-
-/* Ends the request, when no stand-in has to answer any more. */
-static void release_if_hinted(struct rf_shard *shard, struct rf_slot *slot)
-{
-    if (!rf_slot_has(slot, RF_REPLICA_HINTING)) {
-        rf_slot_release(shard, slot);
-    }
-}
-
-/* Has a replica refused the version for this reason? */
-static bool is_refused(const struct rf_slot *slot, enum rf_store_status why)
-{
-    for (uint32_t r = 0; r < slot->n; r++) {
-        if (slot->replicas[r].refused && slot->replicas[r].status == why) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Has a replica refused the version as one from the future? */
-static bool is_ahead(const struct rf_slot *slot)
-{
-    return is_refused(slot, RF_STORE_AHEAD);
-}
-
-/* The write is over: leaves hints for replicas that missed it, or refused it because of their map (S37, S40). A write
- * that no replica acknowledged leaves no hints, and neither does a restore, which tries again. The slot waits for the stand-ins until a new deadline. With `here`, this
- * node keeps all hints and frees the slot at once. */
-static void hint_missing(struct rf_shard *shard, struct rf_slot *slot, bool here)
-{
-    uint32_t n_hints = 0;
-    bool     any = slot->acks.in[0] + slot->acks.in[1] != 0;
-    bool     spreads = slot->storing && any && slot->op.kind != RF_CLIENT_RESTORE &&
-                   (rf_reach(slot->acks, slot->needed) || !is_ahead(slot));
-    rf_assert(!rf_slot_has(slot, RF_REPLICA_HINTING));
-    rf_slot_extend(shard, slot);
-    for (uint32_t r = 0; spreads && r < slot->n; r++) {
-        struct rf_replica *replica = &slot->replicas[r];
-        bool got_it = replica->state == RF_REPLICA_OK || replica->state == RF_REPLICA_NEWER;
-        if (!got_it && (!replica->refused || replica->status == RF_STORE_DIFFERS)) {
-            replica->holder =
-                here ? shard->config.node : stand_in(shard, slot, replica->node, n_hints);
-            replica->state =
-                replica->holder == shard->config.node ? RF_REPLICA_FAILED : RF_REPLICA_HINTING;
-            rf_ask_hint(shard, slot, replica->holder, replica->node);
-            n_hints++;
-        }
-    }
-    release_if_hinted(shard, slot);
-}
-
-/* Stores on this node the hints that stand-ins have not acknowledged. False: there are none. */
-static bool hint_unacknowledged(struct rf_shard *shard, struct rf_slot *slot)
-{
-    bool any = false;
-    for (uint32_t r = 0; r < slot->n; r++) {
-        if (slot->replicas[r].state == RF_REPLICA_HINTING) {
-            hint_here(shard, slot, &slot->replicas[r]);
-            any = true;
-        }
-    }
-    return any;
-}
-
-static void hinted(struct rf_shard *shard, struct rf_slot *slot, uint64_t holder, bool stored)
-{
-    bool any = false;
-    for (uint32_t r = 0; r < slot->n; r++) {
-        struct rf_replica *replica = &slot->replicas[r];
-        if (replica->state != RF_REPLICA_HINTING || replica->holder != holder) {
-            continue;
-        }
-        any = true;
-        if (stored) {
-            replica->state = RF_REPLICA_OK;
-        } else {
-            hint_here(shard, slot, replica);
-        }
-    }
-    if (any) {
-        release_if_hinted(shard, slot);
-    }
-}
-
 /* ---- From answer to answer ------------------------------------------------------------------ */
 
 /* May a replica have stored the row? One that refused has not; one whose link broke may have. The answers to this stamp
@@ -385,10 +269,10 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
     for (uint32_t r = 0; r < slot->n; r++) {
         busy = busy || slot->replicas[r].status == RF_STORE_BUSY;
     }
-    bool             comparing = slot->as.write.mode == RF_APPLY_COMPARE;
-    bool             unsure = rf_op_is_stamped(&slot->op) && has_refusals(slot);
-    bool             few = comparing && !unsure && !rf_slot_has(slot, RF_REPLICA_ASKED);
-    bool             too_old = slot->op.timestamp_ms != 0 && is_refused(slot, RF_STORE_TOO_OLD);
+    bool comparing = slot->as.write.mode == RF_APPLY_COMPARE;
+    bool unsure = rf_op_is_stamped(&slot->op) && has_refusals(slot);
+    bool few = comparing && !unsure && !rf_slot_has(slot, RF_REPLICA_ASKED);
+    bool too_old = slot->op.timestamp_ms != 0 && rf_slot_is_refused(slot, RF_STORE_TOO_OLD);
     struct rf_counts compared = rf_sum(slot->acks, slot->as.write.refusals);
     rf_assert(rf_reach(slot->size, compared));
     if (few) { /* too few replicas have compared: the error reports the counts of the comparison */
@@ -404,12 +288,12 @@ static void fail(struct rf_shard *shard, struct rf_slot *slot)
     bool no_room =
         rf_slot_found_no_room(slot) && !may_be_stored(slot) && !rf_op_is_conditional(&slot->op);
     rf_slot_reply(shard, slot,
-                  no_clock || is_ahead(slot) ? RF_CLOCK_OFFSET
-                  : too_old                  ? RF_TIMESTAMP_TOO_OLD
-                  : no_room                  ? RF_DISK_RESERVE
-                  : busy                     ? RF_OVERLOADED
-                  : few                      ? RF_QUORUM_UNAVAILABLE
-                                             : RF_REPLICA_TIMEOUT,
+                  no_clock || rf_slot_is_refused(slot, RF_STORE_AHEAD) ? RF_CLOCK_OFFSET
+                  : too_old                                            ? RF_TIMESTAMP_TOO_OLD
+                  : no_room                                            ? RF_DISK_RESERVE
+                  : busy                                               ? RF_OVERLOADED
+                  : few                                                ? RF_QUORUM_UNAVAILABLE
+                                                                       : RF_REPLICA_TIMEOUT,
                   NULL);
 }
 
@@ -497,7 +381,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
     if (slot->state == RF_SLOT_RUNNING) {
         fail(shard, slot);
     }
-    hint_missing(shard, slot, false);
+    rf_hints_leave(shard, slot, false);
 }
 
 void rf_write_succeed(struct rf_shard *shard, struct rf_slot *slot)
@@ -512,7 +396,7 @@ void rf_write_fail(struct rf_shard *shard, struct rf_slot *slot)
     slot->ops = &rf_write_ops;
     slot->attempt++;
     fail(shard, slot);
-    hint_missing(shard, slot, false);
+    rf_hints_leave(shard, slot, false);
 }
 
 void rf_write_note_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
@@ -577,20 +461,20 @@ static void on_deadline(struct rf_shard *shard, struct rf_slot *slot)
         shard->stats.timeouts++;
         fail(shard, slot);
     }
-    if (hint_unacknowledged(shard, slot)) {
+    if (rf_hints_keep_unacknowledged(shard, slot)) {
         rf_slot_release(shard, slot);
     } else {
-        hint_missing(shard, slot, false);
+        rf_hints_leave(shard, slot, false);
     }
 }
 
 static void give_up(struct rf_shard *shard, struct rf_slot *slot)
 {
     rf_assert(slot->state == RF_SLOT_ANSWERED);
-    if (hint_unacknowledged(shard, slot)) {
+    if (rf_hints_keep_unacknowledged(shard, slot)) {
         rf_slot_release(shard, slot);
     } else {
-        hint_missing(shard, slot, true);
+        rf_hints_leave(shard, slot, true);
     }
 }
 
@@ -601,4 +485,4 @@ const struct rf_slot_ops rf_write_ops = {.start = start,
                                          .timer = advance,
                                          .deadline = on_deadline,
                                          .give_up = give_up,
-                                         .hinted = hinted};
+                                         .hinted = rf_hints_on_answer};

@@ -1,6 +1,6 @@
 /* The state of a client's connection, and what it needs from its version of HTTP. Shared by the files of this folder: connection.c
  * opens and closes it, http1.c and http2.c take requests from its bytes and make bytes of answers, receive.c lets
- * requests in, exchange.c runs them. Thread: that of the host. */
+ * requests in, exchange.c keeps them, operations.c runs them. Thread: that of the host. */
 #ifndef RF_SERVER_HTTP_CONNECTION_H
 #define RF_SERVER_HTTP_CONNECTION_H
 
@@ -99,9 +99,22 @@ struct rf_http_conn {
 /* For how long a client may leave its answers unread: less when memory or time is short. */
 uint64_t rf_http_patience_us(const struct rf_http_conn *http);
 
-/* --- exchange.c */
+/* --- operations.c */
 /* The reply to an operation of an exchange. */
 void rf_http_reply(struct rf_shard_host *host, const struct rf_reply *reply);
+/* Starts the operations that no longer have to wait. */
+void rf_operations_start_waiting(struct rf_http_conn *http);
+/* Marks the operations of a batch that have not begun as done, so that they never start. */
+void rf_operations_cut_batch(struct rf_exchange *exchange);
+/* The exchange leaves its connection, for which its operations count no longer. */
+void rf_operations_uncount(const struct rf_exchange *exchange);
+
+/* --- exchange.c */
+/* Frees an exchange that has neither a connection nor a running operation. */
+void rf_exchange_free(struct rf_exchange *exchange);
+/* The budget of all clients is used up: answers with a 503 and closes the connection. Drops its further requests,
+ * because each would read a value that cannot be sent. */
+void rf_exchange_refuse_all(struct rf_exchange *exchange);
 /* A new exchange, last in order. NULL without memory. */
 struct rf_exchange *rf_exchange_new(struct rf_http_conn *http);
 /* The exchange is over: its answer is sent, or the client does not want it any more. What the machine still works on is
