@@ -70,6 +70,9 @@ def the_other_calls(probe):
     ask("POST /api/v1/batch", {"table": "carts", "operations": [{"op": "put", "key": "c", "value": "Yw=="}, {"op": "get", "key": "c", "r": 3},
                                                                {"op": "put", "key": "", "value": ""}]})
     ask("GET /api/v1/tables/carts/items/c?r=3")
+    feed = "/api/v1/tables/carts/changes"
+    for body in ({}, {"cursor": probe.node.request("POST", feed).json()["cursor"]}):
+        ask(f"POST {feed}", body)
     ask(f"POST {ITEM}?w=1", {"key": "weak", "value": ""})
     for path in (f"{ITEM}?key=count", "/api/v1/tables/default/items/count?return=none"):
         ask(f"PATCH {path}", [{"op": "incr", "path": ""}])

@@ -2,6 +2,7 @@
  * docs/rest.md of this table. */
 #include "server/api/admin/admin.h"
 #include "server/api/api.h"
+#include "server/api/feed/feed.h"
 #include "server/api/items/items.h"
 #include "server/http/events.h"
 
@@ -37,6 +38,9 @@ static const uint8_t update_errors[] = {OF_ITEMS,
                                         RF_DATA_CORRUPT,
                                         0};
 static const uint8_t list_errors[] = {OF_ITEMS, RF_NOT_ACCEPTABLE, RF_DATA_CORRUPT, 0};
+static const uint8_t feed_errors[] = {
+    OF_ITEMS,        RF_BAD_JSON,       RF_NOT_ACCEPTABLE, RF_UNSUPPORTED_MEDIA,
+    RF_DATA_CORRUPT, RF_CHANGE_LOG_OFF, RF_LOG_TOO_SHORT,  0};
 static const uint8_t log_errors[] = {RF_BAD_QUERY,          RF_TABLE_NOT_FOUND, RF_NODE_NOT_FOUND,
                                      RF_CHANGE_LOG_OFF,     RF_STARTING,        RF_NODE_LEFT,
                                      RF_QUORUM_UNAVAILABLE, RF_PLUGIN_OFF,      0};
@@ -203,11 +207,23 @@ static const struct rf_route list[] = {
      .answer = "{\"items\":[{\"key\":\"user:123\",\"timestamp\":1713400000000," VERSION
                "}],\"cursor\":\"0403a1b2c3d4e5f60718\"}",
      .errors = list_errors},
+    {RF_HTTP_POST, "/api/v1/tables/{table}/changes", RF_RIGHT_ITEMS, RF_CLASS_ROWS, NULL,
+     rf_api_changes, .id = "readChanges", .shape = "ChangePage",
+     .summary = "The next lines of a table's change feed",
+     .text =
+         "Repeat it with each answer's `cursor`, at any node. With `Accept: application/x-ndjson` each line is a change, and the last one "
+         "can be the next body.",
+     .query = "prefix:log wait:feed", .body = "cursor:feed prefix:log wait:feed",
+     .example = "{\"prefix\":\"user:\"}",
+     .answer =
+         "{\"changes\":[{\"listing\":\"begin\"}],\"cursor\":\"1eyJ0YWJsZSI6IiJ9\",\"time\":0,\"in_listing\":true,\"caught_up\":false,"
+         "\"source\":\"5c83aa0000b7e11d6ce5b2d6b0a0f1c3\"}",
+     .errors = feed_errors, .only_reads = true},
     {RF_HTTP_GET, "/api/v1/tables/{table}/log", RF_RIGHT_ITEMS, RF_CLASS_ITEM, JSON, rf_api_log,
      .id = "readLog", .shape = "LogPage",
      .summary = "The keys that one member has written since a position",
      .text =
-         "`ringfort changes` and the clients make a feed of this. A key may come several times and from several members, and only a read "
+         "The nodes make the feed of this. A key may come several times and from several members, and only a read "
          "says what it holds. A page may be empty before `at_end`. With `gap`, some keys are lost, and the table must be listed.",
      .query = "member position newer_than prefix:log",
      .answer =

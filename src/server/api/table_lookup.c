@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "config/tree.h"
+#include "http/json.h"
 #include "plugins/call/conflict.h"
 
 enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, char ret_detail[256])
@@ -63,4 +64,12 @@ const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_r
         item->elsewhere = true;
     }
     return item->elsewhere ? NULL : table;
+}
+
+void rf_api_put_source(struct rf_buf *body, const struct rf_server *server, uint64_t table)
+{
+    char source[33] = "";
+    rf_hex16(source, atomic_load(&server->cluster));
+    rf_hex16(source + 16, table);
+    rf_json_text(body, "source", source);
 }

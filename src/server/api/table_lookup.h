@@ -9,5 +9,7 @@
 const struct rf_table *rf_api_table(struct rf_shard_host *host, struct rf_item_request *item);
 /* Why there is no such table, with the name that may be meant. */
 enum rf_rc rf_api_no_table(const struct rf_server *server, const char *name, char ret_detail[256]);
+/* Appends the member "source", which differs between tables and between clusters. */
+void rf_api_put_source(struct rf_buf *body, const struct rf_server *server, uint64_t table);
 
 #endif

@@ -10,6 +10,7 @@
 #include "io/clock.h"
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
+#include "storage/wal/change_log.h"
 
 #define ALARM_US (3600 * UINT64_C(1000000))
 #define STALL_MS 20000u /* of a refill; the node then gets ready for the sake of its other tables */
@@ -140,6 +141,9 @@ void rf_repairs_accept_loss(struct rf_control_host *host, uint64_t table)
         RF_LOG_WARN, "loss_accepted",
         "losses=%u text=\"an operator accepts that rows which no replica can give back are gone\"",
         rebuild.losses);
+    if (host->base.server->change_log != NULL) {
+        rf_change_log_end_history(host->base.server->change_log);
+    }
     command(host, RF_REPAIR_ACCEPT_LOSS, table);
     for (uint32_t i = 0; i < RF_ENGINE_TABLES_MAX; i++) {
         struct rf_given_up *one = &host->repairs.given_up[i];

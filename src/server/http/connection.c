@@ -31,6 +31,11 @@
 /* Answers the requests that wait for something: changes of items, and events. */
 static void hurry(struct rf_http_conn *http)
 {
+    for (struct rf_exchange *at = http->first; at != NULL; at = at->next) {
+        if (at->work != NULL) {
+            at->work->hurry(at->work);
+        }
+    }
     rf_watch_hurry(http);
     rf_events_hurry(http);
 }

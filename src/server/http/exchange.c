@@ -95,6 +95,9 @@ void rf_exchange_free(struct rf_exchange *exchange)
         rf_events_forget(exchange);
     }
     rf_exchange_drop_ops(exchange);
+    if (exchange->work != NULL) {
+        exchange->work->free(exchange->work);
+    }
     rf_mem_free(exchange->precondition);
     rf_buf_fini(&exchange->response);
     exchange->magic = 0;
@@ -129,6 +132,9 @@ static void detach(struct rf_exchange *exchange)
     }
     if (exchange->batch.is) {
         rf_operations_cut_batch(exchange);
+    }
+    if (exchange->work != NULL) {
+        exchange->work->hurry(exchange->work);
     }
     exchange->orphan_at = &exchange->host->clients->orphans;
     exchange->next_orphan = *exchange->orphan_at;
@@ -354,7 +360,7 @@ void rf_exchange_id(const struct rf_exchange *exchange, char ret_id[40])
 static bool may_write(const struct rf_exchange *exchange)
 {
     return exchange->route != NULL && exchange->route->right == RF_RIGHT_ITEMS &&
-           exchange->route->method != RF_HTTP_GET;
+           exchange->route->method != RF_HTTP_GET && !exchange->route->only_reads;
 }
 
 void rf_exchange_log_problem(const struct rf_exchange *exchange, enum rf_rc rc, const char *detail,

@@ -55,6 +55,13 @@ struct rf_pace {
     uint64_t bytes;    /* taken since */
 };
 
+/* The state of a handler that takes several steps by itself. Its exchange outlives the client until the handler answers. */
+struct rf_work {
+    void (*hurry)(
+        struct rf_work *work); /* nothing is to be waited for any more; it does not answer */
+    void (*free)(struct rf_work *work);
+};
+
 struct rf_exchange {
     uint32_t              magic;
     struct rf_shard_host *host;
@@ -95,6 +102,7 @@ struct rf_exchange {
             expires_ms; /* of its rights, by the wall clock: those of token or certificate, or when rights were revoked; 0: never */
     char    trace[33];  /* id of the trace that the request belongs to (traceparent); "": none */
     uint8_t origin;     /* of http.cors_origins: its index + 1; 0: none (cors.h) */
+    struct rf_work         *work;         /* freed with the exchange; may be NULL */
     struct rf_precondition *precondition; /* If-Match and If-None-Match; NULL: neither */
     struct rf_incoming     *incoming;     /* connection.h; NULL: its body has come */
     struct rf_buf           response;     /* what could not be sent at once */
@@ -161,6 +169,10 @@ void rf_exchange_take_back(struct rf_item_op *op, uint64_t answer_size);
  * rf_exchange_repeat, until rf_exchange_drop_ops. @param item its table and key. False: no memory. */
 bool rf_exchange_init_own(struct rf_exchange *exchange, struct rf_shard_host *host,
                           const struct rf_client_op *item);
+
+/* Starts operations of such an exchange side by side; it needs only its `host`. The caller keeps the array, and calls
+ * rf_exchange_drop_ops in any case. False: no memory, also for the blob of one of them. */
+bool rf_exchange_run_own(struct rf_exchange *exchange, struct rf_item_op *ops, uint32_t n);
 
 /* HTTPS for the clients of a shard's host. */
 extern const struct rf_client_ops rf_http_ops;

@@ -273,6 +273,29 @@ void rf_exchange_run(struct rf_exchange *exchange)
     }
 }
 
+bool rf_exchange_run_own(struct rf_exchange *exchange, struct rf_item_op *ops, uint32_t n)
+{
+    bool has_blobs = true;
+    exchange->magic = RF_EXCHANGE_MAGIC;
+    exchange->is_own = true;
+    exchange->ops = ops;
+    exchange->n_ops = n;
+    for (uint32_t i = 0; i < n; i++) {
+        ops[i].magic = RF_ITEM_OP_MAGIC;
+        ops[i].exchange = exchange;
+        ops[i].client.client = (uint64_t)(uintptr_t)&ops[i];
+        has_blobs = has_blobs && ops[i].client.row.blob != NULL;
+    }
+    if (!has_blobs || !rf_queue_keep(&exchange->host->queue, n)) {
+        return false;
+    }
+    exchange->places = n;
+    for (uint32_t i = 0; i < n; i++) {
+        start(&ops[i]);
+    }
+    return true;
+}
+
 void rf_exchange_replace(struct rf_item_op *op, const struct rf_client_op *client)
 {
     rf_assert(op->state != RF_OP_RUNNING);

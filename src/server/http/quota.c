@@ -72,3 +72,11 @@ enum rf_rc rf_quota_table(struct rf_exchange *exchange, const struct rf_table *t
                ? RF_OK
                : refuse(exchange, table->rate, "table", table->name, wait_ns, ret_detail);
 }
+
+bool rf_quota_take(struct rf_shard_host *host, const char *role_name, const struct rf_table *table)
+{
+    const struct rf_role *role = rf_tokens_role(&host->live.auth->tokens, role_name);
+    uint64_t              time_ns = rf_loop_now(&host->base.loop).mono_us * 1000, wait_ns = 0;
+    return role != NULL && rf_rate_take(rf_auth_rate(host->live.auth, role), time_ns, &wait_ns) &&
+           (table->rate == NULL || rf_rate_take(table->rate, time_ns, &wait_ns));
+}

@@ -16,5 +16,7 @@ enum rf_rc rf_quota_table(struct rf_exchange *exchange, const struct rf_table *t
  * copied. If one is NULL, the answer gets none of them. */
 void rf_quota_relay(struct rf_exchange *exchange, const char *policy, const char *state,
                     const char *retry);
+/* Counts one more read of a request that is under way. False: the rate of the role or table allows none now. */
+bool rf_quota_take(struct rf_shard_host *host, const char *role_name, const struct rf_table *table);
 
 #endif

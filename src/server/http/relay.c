@@ -16,6 +16,7 @@
 
 #define RELAYS_MAX 256u   /* connections of a thread; one request at a time on each */
 #define WAITS_MAX 128u    /* of them for requests that wait for a change */
+#define KEPT_MAX 192u     /* beyond so many none stays idle: a feed asks all members in turn */
 #define TRIES_MAX 3u      /* members that are asked for one request */
 #define IDLE_US 10000000u /* less than the other side waits (connection.c) */
 #define EXPIRY_MS                                                                                  \
@@ -24,14 +25,15 @@
 
 /* A request on its way. */
 struct task {
-    struct rf_exchange *exchange;
-    struct rf_buf       request;
-    uint64_t            tried[TRIES_MAX]; /* nodes */
-    uint32_t            n_tried;
-    uint64_t            only;  /* the node that must perform it; 0: any */
-    bool                waits; /* the client wants to wait for something: wait=30s */
-    bool                quick; /* the other member answers at once, or hangs */
-    char                why[256];
+    struct rf_exchange    *exchange; /* NULL: the answer goes to `caller` */
+    struct rf_relay_caller caller;
+    struct rf_buf          request;
+    uint64_t               tried[TRIES_MAX]; /* nodes */
+    uint32_t               n_tried;
+    uint64_t               only;  /* the node that must perform it; 0: any */
+    bool                   waits; /* the client wants to wait for something: wait=30s */
+    bool                   quick; /* the other member answers at once, or hangs */
+    char                   why[256];
 };
 
 /* A connection to another member. */
@@ -67,6 +69,26 @@ static bool is_left_out(const struct rf_http_conn *http, struct rf_slice name)
            (rf_spelling_is(name, "authorization") || rf_spelling_is(name, "origin"));
 }
 
+static void put_role(const struct rf_exchange *exchange, struct rf_buf *to)
+{
+    uint64_t end_ms = exchange->conn->role_end_ms;
+    bool     expired = end_ms != 0 && end_ms <= rf_loop_now(&exchange->host->base.loop).wall_ms;
+    if (exchange->conn->role[0] != 0 && !expired) { /* the certificate stays here: http/access.c */
+        rf_buf_append_str(to, "Ringfort-Role: ");
+        rf_buf_append_str(to, exchange->conn->role);
+        rf_buf_append_str(to, "\r\n");
+    }
+}
+
+void rf_relay_put_credentials(const struct rf_exchange *exchange, struct rf_buf *to)
+{
+    struct rf_slice token = rf_http_header(exchange->request, "authorization");
+    if (token.data != NULL && !exchange->conn->is_local) {
+        rf_buf_printf(to, "Authorization: %.*s\r\n", (int)token.size, (const char *)token.data);
+    }
+    put_role(exchange, to);
+}
+
 static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
 {
     const struct rf_http_request *request = exchange->request;
@@ -86,13 +108,7 @@ static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
             rf_buf_append_str(to, "\r\n");
         }
     }
-    uint64_t end_ms = exchange->conn->role_end_ms;
-    bool     expired = end_ms != 0 && end_ms <= rf_loop_now(&exchange->host->base.loop).wall_ms;
-    if (exchange->conn->role[0] != 0 && !expired) { /* the certificate stays here: http/access.c */
-        rf_buf_append_str(to, "Ringfort-Role: ");
-        rf_buf_append_str(to, exchange->conn->role);
-        rf_buf_append_str(to, "\r\n");
-    }
+    put_role(exchange, to);
     rf_buf_append_str(to, "Content-Length: ");
     rf_buf_append_u64(to, exchange->body.size);
     rf_buf_append_str(to, "\r\n\r\n");
@@ -105,6 +121,20 @@ static void free_task(struct task *task)
 {
     rf_buf_fini(&task->request);
     rf_mem_free(task);
+}
+
+static void call_back(struct task *task, struct rf_slice body)
+{
+    if (task->caller.on_answer != NULL) {
+        task->caller.on_answer(task->caller.user, task->only, body);
+    }
+    free_task(task);
+}
+
+static bool only_reads(const struct task *task)
+{
+    return task->exchange == NULL || task->exchange->method <= RF_HTTP_HEAD ||
+           task->exchange->route->only_reads;
 }
 
 /* A field of a head whose lines end with NUL; NULL: it has none. */
@@ -149,8 +179,11 @@ static void answer(struct rf_relay *relay, struct task *task, const struct rf_bu
 /* There is no answer for the client. What was sent may have been performed. */
 static void fail(struct task *task, bool sent, enum rf_rc rc, const char *why)
 {
-    bool unknown =
-        sent && task->exchange->method != RF_HTTP_GET && task->exchange->method != RF_HTTP_HEAD;
+    if (task->exchange == NULL) {
+        call_back(task, rf_slice(NULL, 0));
+        return;
+    }
+    bool unknown = sent && !only_reads(task);
     rf_exchange_problem(
         task->exchange, unknown ? RF_REPLICA_TIMEOUT : rc,
         unknown ? "no whole answer came from the member that was to perform the request" : why,
@@ -235,12 +268,15 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
     struct rf_slice body = rf_slice(bytes.data + head.size, size - head.size);
     relay->task = NULL;
     relay->since_us = rf_loop_now(&relay->host->base.loop).mono_us;
-    if (field_of(&head, "Connection") != NULL || relay->host->drained) {
+    if (field_of(&head, "Connection") != NULL || relay->host->drained ||
+        relay->host->clients->n_relays > KEPT_MAX) {
         relay->ended = true;
         rf_conn_close(conn, "");
     }
     bool refused = is_refusal(&head, body);
-    if (!refused || !ask(relay->host, task)) {
+    if (task->exchange == NULL) {
+        call_back(task, body);
+    } else if (!refused || !ask(relay->host, task)) {
         if (task->only == 0) {
             relay->host->clients->helper = refused ? 0 : relay->node;
         }
@@ -256,8 +292,8 @@ static bool is_over(const struct rf_relay *relay)
     const struct rf_http_conn *http = relay->task->exchange->conn;
     uint64_t                   wall_ms = rf_loop_now(&relay->host->base.loop).wall_ms;
     uint64_t                   expires_ms = relay->task->exchange->expires_ms;
-    return relay->task->waits && (http == NULL || http->ended || relay->host->drained ||
-                                  (expires_ms != 0 && expires_ms < wall_ms - EXPIRY_MS));
+    return http == NULL || http->ended || relay->host->drained ||
+           (expires_ms != 0 && expires_ms < wall_ms - EXPIRY_MS);
 }
 
 /* A request of this turn must not follow the member's last byte: once it has left, its outcome is unknown. */
@@ -283,9 +319,9 @@ static void on_close(struct rf_conn *conn, const char *why)
     if (task != NULL) {
         bool hangs = task->quick && relay->ended; /* by rf_relay_sweep */
         bool sent = relay->ready && !rf_conn_has_unsent(conn);
-        bool again = !hangs && (!sent || task->exchange->method <= RF_HTTP_HEAD);
+        bool again = !hangs && (!sent || only_reads(task));
         relay->host->clients->helper = 0;
-        if (is_over(relay)) {
+        if (task->waits && is_over(relay)) {
             fail(task, sent, RF_DRAINING, "the wait has ended early");
         } else if (!again || !ask(relay->host, task)) {
             fail(task, sent, RF_QUORUM_UNAVAILABLE, task->why);
@@ -340,11 +376,11 @@ static bool may_ask(const struct rf_shard_host *host, const struct task *task, u
 static const struct rf_member *choose(const struct rf_shard_host *host, const struct task *task)
 {
     const struct rf_ring *ring = rf_shard_view(host->shard)->ring;
-    uint16_t              last = rf_ring_by_node(ring, host->clients->helper);
+    uint16_t last = rf_ring_by_node(ring, task->only != 0 ? task->only : host->clients->helper);
     if (last != RF_NO_MEMBER && may_ask(host, task, last)) {
         return &ring->members[last];
     }
-    for (uint32_t i = 0; i < ring->n_members; i++) {
+    for (uint32_t i = 0; task->only == 0 && i < ring->n_members; i++) {
         uint16_t m = (uint16_t)((task->exchange->number + i) % ring->n_members);
         if (may_ask(host, task, m)) {
             return &ring->members[m];
@@ -429,6 +465,47 @@ bool rf_relay_to(struct rf_exchange *exchange, uint64_t node, const char *why)
     return begin(exchange, why, true, node);
 }
 
+bool rf_relay_get(struct rf_shard_host *host, uint64_t node, struct rf_slice target,
+                  struct rf_slice credentials, struct rf_relay_caller caller)
+{
+    struct task *task = RF_NEW(struct task);
+    if (task == NULL) {
+        return false;
+    }
+    *task = (struct task){.caller = caller, .only = node, .quick = true};
+    rf_buf_append_str(&task->request, "GET ");
+    rf_buf_append_slice(&task->request, target);
+    rf_buf_append_str(&task->request, " HTTP/1.1\r\nHost: member\r\n");
+    rf_buf_append_slice(&task->request, credentials);
+    rf_buf_append_str(&task->request, "\r\n");
+    if (task->request.failed || !ask(host, task)) {
+        free_task(task);
+        return false;
+    }
+    return true;
+}
+
+void rf_relay_forget(struct rf_shard_host *host, const void *user)
+{
+    for (struct rf_relay *relay = host->clients->relays; relay != NULL; relay = relay->next) {
+        if (relay->task != NULL && relay->task->caller.user == user) {
+            relay->task->caller = (struct rf_relay_caller){0};
+        }
+    }
+}
+
+bool rf_relay_is_overdue(const struct rf_shard_host *host, uint64_t node)
+{
+    for (const struct rf_relay *relay = host->clients->relays; relay != NULL; relay = relay->next) {
+        const struct task *task = relay->task;
+        if (relay->node == node && task != NULL && task->exchange == NULL &&
+            task->caller.user == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- Time ----------------------------------------------------------------------------------- */
 
 static bool is_late(const struct rf_relay *relay, uint64_t now_us)
@@ -461,7 +538,8 @@ void rf_relay_sweep(struct rf_shard_host *host)
 void rf_relay_close(struct rf_shard_host *host)
 {
     for (struct rf_relay *relay = host->clients->relays; relay != NULL; relay = relay->next) {
-        if (relay->task == NULL || is_over(relay) || host->base.server->ended) {
+        if (relay->task == NULL || (relay->task->waits && is_over(relay)) ||
+            host->base.server->ended) {
             relay->ended = true;
             rf_conn_abort(relay->conn, "");
         }

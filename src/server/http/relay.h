@@ -14,6 +14,22 @@ bool rf_relay(struct rf_exchange *exchange, const char *why);
 bool rf_relay_probe(struct rf_exchange *exchange, const char *why);
 /* As rf_relay_probe, for a request that only this member can perform. */
 bool rf_relay_to(struct rf_exchange *exchange, uint64_t node, const char *why);
+
+/* Who gets the body of an answer in place of a client, later and once. The body is empty if no answer has come. */
+struct rf_relay_caller {
+    void (*on_answer)(void *user, uint64_t node, struct rf_slice body);
+    void *user;
+};
+/* Appends the header fields by which another member knows the client. To be called by its handler. */
+void rf_relay_put_credentials(const struct rf_exchange *exchange, struct rf_buf *to);
+/* Sends a GET that the member answers at once. False: it cannot be asked. */
+bool rf_relay_get(struct rf_shard_host *host, uint64_t node, struct rf_slice target,
+                  struct rf_slice credentials, struct rf_relay_caller caller);
+/* This caller gets no further answer. */
+void rf_relay_forget(struct rf_shard_host *host, const void *user);
+/* Does the member still owe an answer for which its caller has stopped waiting? */
+bool rf_relay_is_overdue(const struct rf_shard_host *host, uint64_t node);
+
 /* Ends what takes too long, and connections that are not used any more. Call it every second or so. */
 void rf_relay_sweep(struct rf_shard_host *host);
 /* The node stops: ends connections that are idle, and waits for a change; when its threads have ended, all. */

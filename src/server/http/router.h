@@ -21,7 +21,7 @@ enum rf_right {
 enum rf_class {
     RF_CLASS_SMALL, /* bodies of some kilobytes */
     RF_CLASS_ITEM,  /* bodies with a value */
-    RF_CLASS_ROWS,  /* bodies with rows of a backup. They are too many for the audit log */
+    RF_CLASS_ROWS, /* bodies with rows of a backup, or the cursor of a feed. They are too many for the audit log */
 };
 
 struct rf_route {
@@ -50,8 +50,9 @@ struct rf_route {
     uint16_t    status;  /* of a successful answer; 0: 200 */
     const uint8_t
         *errors; /* enum rf_rc, the last one is 0: without those that every route has; NULL: none */
-    bool spreads; /* it answers 202 while some members lack the change */
-    bool audited; /* a GET that is logged like the calls that change something */
+    bool only_reads; /* a POST whose body is a question */
+    bool spreads;    /* it answers 202 while some members lack the change */
+    bool audited;    /* a GET that is logged like the calls that change something */
     /* For If-Match: * and If-None-Match: * on a route that can create its resource. NULL: it always exists. */
     bool (*exists)(const struct rf_exchange *exchange);
 };

@@ -91,6 +91,11 @@ static void look(struct rf_shard_host *host, struct bucket *bucket, uint64_t now
             rf_watch_end(watch->op); /* frees it, and maybe others */
             continue;
         }
+        if (watch->rests && watch->read_us <= now_us && watch->on_wake != NULL) {
+            watch->rests = false;
+            watch->on_wake(watch->op); /* may free it */
+            continue;
+        }
         if (watch->rests && watch->read_us <= now_us) {
             if (rf_crowd_is_full(host)) {
                 watch->read_us = now_us + BUSY_US;
@@ -138,6 +143,26 @@ void rf_watch_begin(struct rf_item_op *op)
     }
     bucket->first = watch;
     watches->n++;
+}
+
+bool rf_watch_begin_timer(struct rf_item_op *op, void (*on_wake)(struct rf_item_op *op))
+{
+    op->watch = RF_NEW(struct rf_watch);
+    if (op->watch == NULL) {
+        return false;
+    }
+    *op->watch = (struct rf_watch){.ends_us = UINT64_MAX, .on_wake = on_wake};
+    op->client.watched = true;
+    rf_watch_begin(op);
+    return true;
+}
+
+void rf_watch_wake_at(struct rf_watch *watch, uint64_t due_us)
+{
+    struct rf_shard_host *host = watch->op->exchange->host;
+    watch->rests = due_us != UINT64_MAX;
+    watch->read_us = due_us;
+    expect(host, bucket_of(host->clients->watches, watch->op->item), due_us);
 }
 
 void rf_watch_rest(struct rf_item_op *op, uint64_t read_us)

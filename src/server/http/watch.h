@@ -11,15 +11,16 @@
 
 struct rf_watch {
     struct rf_item_op *op;
-    uint64_t           ends_us;            /* then the client gets its answer in any case */
-    char               after[RF_TAG_SIZE]; /* what the client knows */
-    enum rf_rc         failed;             /* of the last read; RF_OK: it did not fail */
-    bool               has_read;           /* at least once */
-    /* Of watch.c: */
-    struct rf_watch *next, **at; /* in its bucket */
-    uint64_t         read_us;    /* while it rests: when the item is read again */
-    bool             rests;      /* no read is under way */
-    bool             changed;    /* the item may have, since the present read began */
+    uint64_t           ends_us;             /* then the client gets its answer in any case */
+    char               after[RF_TAG_SIZE];  /* what the client knows */
+    enum rf_rc         failed;              /* of the last read; RF_OK: it did not fail */
+    bool               has_read;            /* at least once */
+    void (*on_wake)(struct rf_item_op *op); /* rf_watch_begin_timer */
+                                            /* Of watch.c: */
+    struct rf_watch *next, **at;            /* in its bucket */
+    uint64_t         read_us;               /* while it rests: when the item is read again */
+    bool             rests;                 /* no read is under way */
+    bool             changed;               /* the item may have, since the present read began */
     /* Of watch_group.c: */
     struct rf_watch_group *group; /* with which it shares reads; NULL: it reads alone */
     struct rf_watch       *next_member, **member_at;
@@ -29,6 +30,11 @@ struct rf_watch {
 
 /* Call it before the first read: from then on no change is missed. op->watch is freed with the operation. */
 void rf_watch_begin(struct rf_item_op *op);
+/* Makes op->watch for a handler that reads by itself: while the watch rests, its time or a notice for op->item calls `on_wake` once.
+ * False: no memory. */
+bool rf_watch_begin_timer(struct rf_item_op *op, void (*on_wake)(struct rf_item_op *op));
+/* Lets such a watch rest until then; with UINT64_MAX it rests no more. */
+void rf_watch_wake_at(struct rf_watch *watch, uint64_t due_us);
 /* After a read that has brought nothing new: reads again when the item may have changed, and by `read_us` at the latest. */
 void rf_watch_rest(struct rf_item_op *op, uint64_t read_us);
 /* The request may have its turn to read (watch_group.h): the next pass of the loop starts it. */

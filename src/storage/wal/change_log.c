@@ -26,11 +26,11 @@ struct link {
 struct rf_change_log {
     struct rf_change_log_config config;
     char                        dir[PATH_SIZE];
-    uint64_t                    run_ids[RUNS_MAX]; /* the newest first; fixed after the opening */
     _Atomic uint64_t            bytes, oldest_ms;
     pthread_mutex_t             lock;  /* of what follows, and of the directory */
     struct rf_buf               links; /* struct link, the oldest first */
     uint64_t                    lost[RF_LOGS_MAX];
+    uint64_t                    run_ids[RUNS_MAX]; /* the newest first */
 };
 
 static struct link *links_of(const struct rf_change_log *log, size_t *ret_n)
@@ -296,6 +296,16 @@ void rf_change_log_keep(struct rf_change_log *log, const char *name, bool is_dam
     pthread_mutex_unlock(&log->lock);
 }
 
+void rf_change_log_end_history(struct rf_change_log *log)
+{
+    pthread_mutex_lock(&log->lock);
+    uint64_t next_id = rf_hash64(rf_slice(log->run_ids, sizeof(log->run_ids)), 0);
+    memset(log->run_ids, 0, sizeof(log->run_ids));
+    log->run_ids[0] = next_id | 1;
+    save_state(log);
+    pthread_mutex_unlock(&log->lock);
+}
+
 bool rf_change_log_shrink(struct rf_change_log *log)
 {
     pthread_mutex_lock(&log->lock);
@@ -316,12 +326,22 @@ const struct rf_change_log_config *rf_change_log_config(const struct rf_change_l
     return &log->config;
 }
 
-bool rf_change_log_knows_run(const struct rf_change_log *log, uint64_t run_id)
+uint64_t rf_change_log_run_id(struct rf_change_log *log)
+{
+    pthread_mutex_lock(&log->lock);
+    uint64_t run_id = log->run_ids[0];
+    pthread_mutex_unlock(&log->lock);
+    return run_id;
+}
+
+bool rf_change_log_knows_run(struct rf_change_log *log, uint64_t run_id)
 {
     uint32_t i = 0;
+    pthread_mutex_lock(&log->lock);
     while (i < RUNS_MAX && log->run_ids[i] != run_id) {
         i++;
     }
+    pthread_mutex_unlock(&log->lock);
     return run_id != 0 && i < RUNS_MAX;
 }
 

@@ -26,6 +26,9 @@ void rf_change_log_remove(struct rf_fs fs, const char *data_dir);
 /* The segments in DATA/wal are lost: all earlier positions get a gap. To be called before the log is opened. */
 void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir);
 
+/* Items are gone that no record has deleted: all earlier positions get a gap. */
+void rf_change_log_end_history(struct rf_change_log *log);
+
 /* Links a segment that is about to be deleted. If that fails, or it is damaged, its readers get a gap: the log must go on.
  * @param name of the file in DATA/wal */
 void rf_change_log_keep(struct rf_change_log *log, const char *name, bool is_damaged);
@@ -47,8 +50,9 @@ struct rf_segment_id {
 };
 
 const struct rf_change_log_config *rf_change_log_config(const struct rf_change_log *log);
+uint64_t                           rf_change_log_run_id(struct rf_change_log *log);
 /* Was every segment since that run linked, or noted as lost? */
-bool rf_change_log_knows_run(const struct rf_change_log *log, uint64_t run_id);
+bool rf_change_log_knows_run(struct rf_change_log *log, uint64_t run_id);
 /* For each log the newest segment that is lost; 0: none is. */
 void rf_change_log_lost(struct rf_change_log *log, uint64_t ret_segments[RF_LOGS_MAX]);
 /* Appends a struct rf_segment_id for each segment of both directories, from the given ones on, in the order of logs and numbers. */

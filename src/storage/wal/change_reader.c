@@ -134,7 +134,7 @@ struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_
     struct reading             reading = {.log = log, .read = read};
     struct rf_buf              ids = {0};
     uint64_t                   from[RF_LOGS_MAX];
-    uint64_t                   run_id = rf_change_log_config(log)->run_id;
+    uint64_t                   run_id = rf_change_log_run_id(log);
     read->gap = position->run_id != 0 && position->run_id != run_id &&
                 !(rf_change_log_knows_run(log, position->run_id) && reaches_position(&reading));
     if (read->gap) {
@@ -156,6 +156,21 @@ struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_
     rf_buf_fini(&ids);
     rf_buf_fini(&reading.buf);
     return result.rc == RF_MORE ? rf_result(RF_OK) : result;
+}
+
+bool rf_change_position_clip(struct rf_change_position       *position,
+                             const struct rf_change_position *end)
+{
+    bool has_moved = false;
+    for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
+        struct rf_change_place *place = &position->logs[i];
+        if (place->segment != end->logs[i].segment ? place->segment > end->logs[i].segment
+                                                   : place->offset > end->logs[i].offset) {
+            *place = end->logs[i];
+            has_moved = true;
+        }
+    }
+    return has_moved;
 }
 
 /* ---- Positions as bytes --------------------------------------------------------------------- */

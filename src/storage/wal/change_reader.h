@@ -33,5 +33,8 @@ void rf_change_position_encode(const struct rf_change_position *position, struct
 /* False: the bytes are no position. */
 RF_CHECKED bool rf_change_position_decode(struct rf_slice            bytes,
                                           struct rf_change_position *ret_position);
+/* Moves the position back in each log in which it lies behind `end`. Returns whether it has moved. Blocks: no. */
+bool rf_change_position_clip(struct rf_change_position       *position,
+                             const struct rf_change_position *end);
 
 #endif

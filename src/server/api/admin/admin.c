@@ -359,6 +359,7 @@ void rf_api_ring(struct rf_exchange *exchange)
     put_tokens(&body, view->ring);
     if (table != NULL) {
         put_replicas(&body, view->ring, table);
+        rf_api_put_source(&body, exchange->host->base.server, table->id);
         rf_api_put_key_groups(&body, &table->groups);
         rf_json_text(&body, "conflict_plugin",
                      table->conflict == NULL ? "" : table->conflict->plugin);

@@ -4,6 +4,9 @@
 
 #include "server/api/item_request.h"
 #include "server/http/exchange.h"
+#include "server/http/relay.h"
+
+#define RF_NDJSON "application/x-ndjson"
 
 /* What makes all tries of a request one write. */
 struct rf_retry_headers {
@@ -43,7 +46,30 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
                              const struct rf_row *row, bool values);
 /* list.c */
 void rf_api_list(struct rf_exchange *exchange);
+/* Writes the body of a page, whose items are in op->result. */
+typedef void rf_page_put(struct rf_buf *body, const struct rf_item_op *op);
+struct rf_list_query;
+/* Answers with a full page of items and values in another form. False: the keys do not fit the table, and nothing was done. */
+bool rf_api_list_as(struct rf_exchange *exchange, const struct rf_table *table,
+                    const struct rf_list_query *keys, bool lines, rf_page_put *put);
+/* Appends the member "warning" if the role may read no key with the prefix. */
+void rf_api_warn_of_prefix(struct rf_buf *body, const struct rf_role *role, struct rf_slice prefix);
 /* log.c */
+#define RF_LOG_PAGE_BYTES (512u * 1024) /* of keys and versions, after which a page ends */
+#define RF_KEEPS_NO_LOG                                                                            \
+    "keeps no change log: set storage.change_log in its configuration, and restart it"
+struct rf_log_query {
+    const struct rf_table           *table;
+    const struct rf_role            *role;
+    const struct rf_list_key        *prefix;
+    const struct rf_change_position *position;
+    uint64_t                         newer_than_ms;
+};
+/* Gives the caller a page of this node's log, as another member's would come. NULL: it cannot be read now. */
+struct rf_log_read *rf_api_log_read(struct rf_shard_host *host, const struct rf_log_query *query,
+                                    struct rf_relay_caller caller);
+/* The page of a read that is still under way goes to nobody. NULL is allowed. */
+void rf_api_log_forget(struct rf_log_read *read);
 void rf_api_log(struct rf_exchange *exchange);
 /* batch.c */
 void rf_api_batch(struct rf_exchange *exchange);
@@ -59,6 +85,8 @@ void rf_api_item_unmet(struct rf_item_op *op, const char *tag);
 void rf_api_tag(const struct rf_row *row, char ret_tag[RF_TAG_SIZE]);
 /* watch.c: the operation, a read or a listing, is answered when the item or the list changes. False: no memory. */
 bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item);
+/* A wait ends when its token expires at the latest: the client must not see what is written later. */
+uint64_t rf_api_wait_ends_us(const struct rf_exchange *exchange, uint64_t wait_ms);
 /* Such an operation has read. True: the client knows that already, or the read is to be tried again: the request rests until the
  * next read, or has its answer. @param tag of what was read, with RF_OK @param expiry_ms when that changes by itself; 0: never */
 bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, uint64_t expiry_ms);

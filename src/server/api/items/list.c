@@ -25,14 +25,15 @@
 #define LIMIT_DEFAULT 100u
 #define LIMIT_MAX 1000u
 #define PAGE_BYTES (1024u * 1024)
-#define NDJSON "application/x-ndjson"
 #define TOO_MANY "too many items to wait for a change of them: they must fit on one page. "
 
 struct list {
     struct rf_list_place place;
+    rf_page_put         *put;
 
     uint32_t limit, n;
     bool     values, lines;
+    bool     is_outside_role; /* its prefix is */
     /* When the client waits for a change: of all rows that were read. */
     bool     too_many; /* for a page */
     uint64_t tag;
@@ -217,6 +218,27 @@ struct outcome {
     uint64_t               expiry_ms;
 };
 
+static bool is_outside(const struct rf_role *role, struct rf_slice prefix)
+{
+    bool has_some = rf_role_has_key(role, prefix);
+    for (const char *at = role->prefixes; *at != 0 && !has_some; at += strlen(at) + 1) {
+        has_some = rf_slice_starts_with(rf_slice_str(at), prefix);
+    }
+    return !has_some;
+}
+
+static void put_warning(struct rf_buf *body)
+{
+    rf_json_text(body, "warning", "the role may read no key with this prefix");
+}
+
+void rf_api_warn_of_prefix(struct rf_buf *body, const struct rf_role *role, struct rf_slice prefix)
+{
+    if (is_outside(role, prefix)) {
+        put_warning(body);
+    }
+}
+
 static void put_page(struct rf_buf *body, const struct rf_item_op *op)
 {
     const struct list *list = list_of(op);
@@ -234,6 +256,9 @@ static void put_page(struct rf_buf *body, const struct rf_item_op *op)
     }
     if (more) {
         rf_list_place_put_cursor(body, &list->place);
+    }
+    if (list->is_outside_role && !list->lines) {
+        put_warning(body);
     }
     if (op->watch != NULL && !list->lines) {
         rf_json_hex(body, "version", list->tag);
@@ -258,7 +283,7 @@ static void answer(struct rf_item_op *op, const struct outcome *outcome)
         rf_pager_problem(op->exchange, outcome->rc);
     } else {
         rf_api_offer_time(op->exchange, op->client.table);
-        rf_exchange_answer(op->exchange, 200, list->lines ? NDJSON : "application/json",
+        rf_exchange_answer(op->exchange, 200, list->lines ? RF_NDJSON : "application/json",
                            rf_buf_slice(&outcome->body), op->watch != NULL ? &etag : NULL);
     }
 }
@@ -318,7 +343,7 @@ static void finish(struct rf_item_op *op, enum rf_rc rc, const struct rf_reply *
                           "Use limit to wait for the first ones"
                                                              : TOO_MANY "Use a longer prefix";
     } else if (rc == RF_OK) {
-        put_page(&outcome.body, op);
+        list->put(&outcome.body, op);
         outcome.rc = outcome.body.failed || op->result.failed ? RF_NO_MEMORY : RF_OK;
         outcome.expiry_ms = list->expiry_ms;
         snprintf(outcome.tag, sizeof(outcome.tag), "%016llx", (unsigned long long)list->tag);
@@ -352,6 +377,7 @@ static bool begin_list(const struct rf_exchange *exchange, const struct rf_table
     place->pager.table = table->id;
     place->pager.watched = item->wait_ms != 0;
     place->role = *exchange->role;
+    list->is_outside_role = is_outside(exchange->role, rf_list_key(&keys->prefix));
     place->groups = table->groups;
     place->adds_check = rf_releases_have(exchange->host->releases, RF_FEATURE_CHECKS);
     place->seed = rf_shard_view(exchange->host->shard)->ring->seed;
@@ -376,9 +402,10 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     const struct rf_http_request *request = exchange->request;
     struct rf_item_op            *op = &exchange->one;
     struct rf_list_query          keys = {0};
+    list->put = put_page;
     list->lines = !rf_http_accepts(request, "application/json");
-    if (list->lines && !rf_http_accepts(request, NDJSON)) {
-        snprintf(item->detail, sizeof(item->detail), "use application/json or " NDJSON);
+    if (list->lines && !rf_http_accepts(request, RF_NDJSON)) {
+        snprintf(item->detail, sizeof(item->detail), "use application/json or " RF_NDJSON);
         return RF_NOT_ACCEPTABLE;
     }
     const char *why = take_query(list, &keys, item, exchange);
@@ -439,4 +466,27 @@ void rf_api_list(struct rf_exchange *exchange)
         }
     }
     rf_item_fini(&item);
+}
+
+bool rf_api_list_as(struct rf_exchange *exchange, const struct rf_table *table,
+                    const struct rf_list_query *keys, bool lines, rf_page_put *put)
+{
+    struct rf_item_request item = {.kind = RF_CLIENT_GET};
+    struct list           *list = RF_NEW(struct list);
+    if (list != NULL) {
+        *list = (struct list){.put = put, .limit = LIMIT_MAX, .values = true, .lines = lines};
+        if (!begin_list(exchange, table, keys, &item, list)) {
+            rf_mem_free(list);
+            return false;
+        }
+    }
+    if (list == NULL || !rf_pager_begin(&list->place.pager, exchange)) {
+        rf_mem_free(list);
+        rf_pager_problem(exchange, RF_NO_MEMORY);
+        return true;
+    }
+    exchange->one.conflict = rf_plugin_use_take(table->conflict);
+    exchange->one.siblings = table->keeps_siblings;
+    rf_exchange_run(exchange);
+    return true;
 }

@@ -152,11 +152,11 @@ static uint32_t order_check(const struct rf_list_place *place)
                                place->groups.parts);
 }
 
-void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *place)
+size_t rf_list_place_cursor(const struct rf_list_place *place,
+                            uint8_t                     ret_bytes[RF_LIST_CURSOR_MAX])
 {
     const struct rf_page *step = &place->pager.at.step;
-    uint8_t               head[HEAD_CHECKED];
-    char                  digits[2 * (HEAD_CHECKED + RF_KEY_MAX) + 1];
+    uint8_t              *head = ret_bytes;
     size_t                n_head = step->order.ranged  ? HEAD_ORDERED
                                    : place->adds_check ? HEAD_CHECKED
                                                        : HEAD_UNORDERED;
@@ -172,9 +172,15 @@ void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *p
         rf_store_le(head + HEAD_UNORDERED, order_check(place), 4);
         head[0] |= place->adds_check ? CURSOR_CHECKED : 0;
     }
-    rf_hex_write(head, n_head, digits);
-    rf_hex_write(place->pager.key.bytes + shared, place->pager.key.size - shared,
-                 digits + 2 * n_head);
+    memcpy(ret_bytes + n_head, place->pager.key.bytes + shared, place->pager.key.size - shared);
+    return n_head + place->pager.key.size - shared;
+}
+
+void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *place)
+{
+    uint8_t bytes[RF_LIST_CURSOR_MAX];
+    char    digits[2 * RF_LIST_CURSOR_MAX + 1];
+    rf_hex_write(bytes, rf_list_place_cursor(place, bytes), digits);
     rf_json_text(body, "cursor", digits);
 }
 

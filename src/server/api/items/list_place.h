@@ -6,12 +6,14 @@
 #include "config/tokens.h"
 #include "server/api/pager.h"
 
+#define RF_LIST_CURSOR_MAX (RF_KEY_MAX + 14u)
+
 /* The parameters that choose keys. An empty one is not given. */
 struct rf_list_query {
     struct rf_list_key prefix, start, end;
     bool               reverse;
     size_t             cursor_size;
-    uint8_t            cursor[RF_KEY_MAX + 14];
+    uint8_t            cursor[RF_LIST_CURSOR_MAX];
 };
 
 struct rf_list_place {
@@ -36,7 +38,10 @@ void rf_list_place_pass_step(struct rf_list_place *place, const struct rf_reply 
                              uint32_t found, uint32_t wanted);
 /* Do the two listings have the same keys in the same order, if they are of one table? */
 bool rf_list_place_same_keys(const struct rf_list_place *a, const struct rf_list_place *b);
-/* Appends the JSON member "cursor". */
+/* Writes the bytes of the cursor, and returns their number. */
+size_t rf_list_place_cursor(const struct rf_list_place *place,
+                            uint8_t                     ret_bytes[RF_LIST_CURSOR_MAX]);
+/* Appends them as the JSON member "cursor". */
 void rf_list_place_put_cursor(struct rf_buf *body, const struct rf_list_place *place);
 
 #endif

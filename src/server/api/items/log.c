@@ -1,5 +1,5 @@
-/* GET /api/v1/tables/{table}/log: the keys of a table that one member has written since a position. docs/changes.md has the rules by
- * which a reader makes a feed of it. The files are read in the pool. */
+/* GET /api/v1/tables/{table}/log: the keys of a table that one member has written since a position. server/api/feed
+ * makes a feed of it. The files are read in the pool. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -18,36 +18,36 @@
 #include "storage/wal/change_reader.h"
 
 #define LOG_BYTES (16u * 1024 * 1024) /* that one request reads */
-#define PAGE_BYTES (512u * 1024)      /* of keys and versions, after which it stops */
 #define READS_MAX 8u                  /* of a node at a time: reads of items share the pool */
 #define USAGE                                                                                      \
     "the parameters are member (a name), position (of an earlier answer, or `end`), newer_than "   \
     "(milliseconds since 1970) and prefix"
 
-struct log_ask {
-    struct rf_api_ask     ask;
-    uv_work_t             work;
-    struct rf_thread     *thread;
-    struct rf_role        role;
-    struct rf_list_key    prefix;
-    uint64_t              table, newer_than_ms;
-    uint64_t              lateness_ms; /* no write arrives so long after its version */
-    bool                  keeps_siblings;
-    struct rf_change_read read;
+struct rf_log_read {
+    struct rf_api_ask      ask;
+    struct rf_relay_caller caller; /* of rf_api_log_read */
+    uv_work_t              work;
+    struct rf_thread      *thread;
+    struct rf_role         role;
+    struct rf_list_key     prefix;
+    uint64_t               table, newer_than_ms;
+    uint64_t               lateness_ms; /* no write arrives so long after its version */
+    bool                   keeps_siblings;
+    struct rf_change_read  read;
 };
 
 /* ---- In the pool ---------------------------------------------------------------------------- */
 
 /* Does a read with this version or a higher one include the row? Not so for a set, which may gain an older sibling, or for a client's
  * timestamp, which other values may share. A read that finds no item has no version. */
-static bool has_order(const struct log_ask *self, const struct rf_row *row)
+static bool has_order(const struct rf_log_read *self, const struct rf_row *row)
 {
     return !self->keeps_siblings && row->flags == 0 && row->version.writer != 0;
 }
 
 static bool add_record(void *argument, const struct rf_wal_record *record)
 {
-    struct log_ask      *self = argument;
+    struct rf_log_read  *self = argument;
     struct rf_buf       *body = &self->ask.body;
     const struct rf_row *row = &record->row;
     char                 version[RF_VERSION_TEXT];
@@ -63,7 +63,7 @@ static bool add_record(void *argument, const struct rf_wal_record *record)
         rf_json_text(body, "version", version);
     }
     rf_json_close(body, "}");
-    return body->size < PAGE_BYTES;
+    return body->size < RF_LOG_PAGE_BYTES;
 }
 
 static void put_position(struct rf_buf *body, const struct rf_change_position *position)
@@ -80,13 +80,14 @@ static void put_position(struct rf_buf *body, const struct rf_change_position *p
 
 static void read_log(uv_work_t *work)
 {
-    struct log_ask         *self = work->data;
+    struct rf_log_read     *self = work->data;
     struct rf_buf          *body = &self->ask.body;
     const struct rf_server *server = self->thread->server;
     uint64_t                now_ms = rf_clock_now().wall_ms;
     rf_json_open(body, NULL, "{");
     rf_json_open(body, "changes", "[");
     struct rf_result read = rf_change_log_read(server->change_log, &self->read);
+    atomic_fetch_sub(&self->thread->server->n_log_reads, 1);
     if (!rf_ok(read)) {
         rf_buf_clear(body);
         self->ask.wait.rc = RF_OVERLOADED;
@@ -110,31 +111,93 @@ static void read_log(uv_work_t *work)
 
 /* ---- On the thread of the request ----------------------------------------------------------- */
 
-static void on_read(uv_work_t *work, int status)
+/* False: too many reads are under way. */
+static bool queue_read(struct rf_log_read *self, struct rf_thread *thread, uv_after_work_cb then)
 {
-    struct log_ask *self = work->data;
-    (void)status;
-    atomic_fetch_sub(&self->thread->server->n_log_reads, 1);
-    rf_task_end(self->thread, &self->ask.wait.task);
-}
-
-static bool begin_read(struct rf_task *task, struct rf_thread *thread)
-{
-    struct log_ask *self = (struct log_ask *)task;
     if (atomic_fetch_add(&thread->server->n_log_reads, 1) >= READS_MAX) {
         atomic_fetch_sub(&thread->server->n_log_reads, 1);
-        self->ask.wait.rc = RF_OVERLOADED;
-        self->ask.detail = "the node reads its log for other clients";
-        return true;
+        return false;
     }
     self->thread = thread;
     self->work.data = self;
     self->read.max_bytes = LOG_BYTES;
     self->read.each = add_record;
     self->read.argument = self;
-    int queued = uv_queue_work(&thread->loop.uv, &self->work, read_log, on_read);
+    int queued = uv_queue_work(&thread->loop.uv, &self->work, read_log, then);
     rf_assert(queued == 0);
-    return false;
+    return true;
+}
+
+static void set_table(struct rf_log_read *self, const struct rf_server *server,
+                      const struct rf_table *table)
+{
+    self->table = table->id;
+    self->keeps_siblings = table->keeps_siblings;
+    /* A write of another region can be read here only when it has arrived, which a cut delays without a limit. */
+    bool is_apart = rf_regions_are_apart(&table->side[0].regions) ||
+                    rf_regions_are_apart(&table->side[1].regions);
+    self->lateness_ms =
+        table->restoring || is_apart || table->tombstone_grace_ms == 0
+            ? UINT64_MAX
+            : table->tombstone_grace_ms + (uint64_t)server->config.clock.max_ahead_ms;
+}
+
+static void on_own_read(uv_work_t *work, int status)
+{
+    struct rf_log_read *self = work->data;
+    struct rf_buf      *body = &self->ask.body;
+    (void)status;
+    if (self->caller.on_answer != NULL) {
+        self->caller.on_answer(self->caller.user, rf_db_node(self->thread->server->db),
+                               body->failed ? rf_slice(NULL, 0) : rf_buf_slice(body));
+    }
+    rf_buf_fini(body);
+    rf_mem_free(self);
+}
+
+struct rf_log_read *rf_api_log_read(struct rf_shard_host *host, const struct rf_log_query *query,
+                                    struct rf_relay_caller caller)
+{
+    struct rf_log_read *self = RF_NEW(struct rf_log_read);
+    if (self == NULL) {
+        return NULL;
+    }
+    self->caller = caller;
+    self->role = *query->role;
+    self->prefix = *query->prefix;
+    self->read.position = *query->position;
+    self->newer_than_ms = query->newer_than_ms;
+    set_table(self, host->base.server, query->table);
+    if (!queue_read(self, &host->base, on_own_read)) {
+        rf_mem_free(self);
+        return NULL;
+    }
+    return self;
+}
+
+void rf_api_log_forget(struct rf_log_read *read)
+{
+    if (read != NULL) {
+        read->caller = (struct rf_relay_caller){0};
+    }
+}
+
+static void on_read(uv_work_t *work, int status)
+{
+    struct rf_log_read *self = work->data;
+    (void)status;
+    rf_task_end(self->thread, &self->ask.wait.task);
+}
+
+static bool begin_read(struct rf_task *task, struct rf_thread *thread)
+{
+    struct rf_log_read *self = (struct rf_log_read *)task;
+    if (queue_read(self, thread, on_read)) {
+        return false;
+    }
+    self->ask.wait.rc = RF_OVERLOADED;
+    self->ask.detail = "the node reads its log for other clients";
+    return true;
 }
 
 static bool take_position(struct rf_slice text, struct rf_change_position *position)
@@ -148,7 +211,7 @@ static bool take_position(struct rf_slice text, struct rf_change_position *posit
 }
 
 /* Returns NULL, or what is wrong with the query. */
-static const char *take_query(const struct rf_exchange *exchange, struct log_ask *self,
+static const char *take_query(const struct rf_exchange *exchange, struct rf_log_read *self,
                               char ret_member[RF_NAME_MAX + 1])
 {
     struct rf_query query;
@@ -188,7 +251,7 @@ static enum rf_rc relay(struct rf_exchange *exchange, const char *name, char ret
 
 /* RF_OK, or the problem with its detail in the item. */
 static enum rf_rc take_table(struct rf_exchange *exchange, struct rf_item_request *item,
-                             struct log_ask *self)
+                             struct rf_log_read *self)
 {
     const struct rf_server *server = exchange->host->base.server;
     const struct rf_table  *table = rf_api_table(exchange->host, item);
@@ -196,22 +259,12 @@ static enum rf_rc take_table(struct rf_exchange *exchange, struct rf_item_reques
         return item->rc;
     }
     if (server->change_log == NULL) {
-        snprintf(
-            item->detail, sizeof(item->detail),
-            "%s keeps no change log: set storage.change_log in its configuration, and restart it",
-            server->config.node.name);
+        snprintf(item->detail, sizeof(item->detail), "%s " RF_KEEPS_NO_LOG,
+                 server->config.node.name);
         return RF_CHANGE_LOG_OFF;
     }
     self->role = *exchange->role;
-    self->table = table->id;
-    self->keeps_siblings = table->keeps_siblings;
-    /* A write of another region can be read here only when it has arrived, which a cut delays without a limit. */
-    bool is_apart = rf_regions_are_apart(&table->side[0].regions) ||
-                    rf_regions_are_apart(&table->side[1].regions);
-    self->lateness_ms =
-        table->restoring || is_apart || table->tombstone_grace_ms == 0
-            ? UINT64_MAX
-            : table->tombstone_grace_ms + (uint64_t)server->config.clock.max_ahead_ms;
+    set_table(self, server, table);
     return RF_OK; /* the table's rate is for its items: an idle reader must not use it up */
 }
 
@@ -219,7 +272,7 @@ void rf_api_log(struct rf_exchange *exchange)
 {
     struct rf_item_request item = {.kind = RF_CLIENT_GET};
     char                   member[RF_NAME_MAX + 1] = "";
-    struct log_ask        *self = rf_api_ask_new(exchange, sizeof(*self));
+    struct rf_log_read    *self = rf_api_ask_new(exchange, sizeof(*self));
     if (self == NULL) {
         return;
     }

@@ -85,26 +85,23 @@ static void on_reply(struct rf_item_op *op, const struct rf_reply *reply)
     }
 }
 
-/* A wait ends when its token expires: the client must not see what is written later. */
-static uint64_t allowed_wait_ms(const struct rf_exchange *exchange, uint64_t wait_ms,
-                                uint64_t wall_ms)
+uint64_t rf_api_wait_ends_us(const struct rf_exchange *exchange, uint64_t wait_ms)
 {
-    if (exchange->expires_ms == 0) {
-        return wait_ms;
-    }
-    return sooner(wait_ms, exchange->expires_ms > wall_ms ? exchange->expires_ms - wall_ms : 0);
+    struct rf_time now = rf_loop_now(&exchange->host->base.loop);
+    uint64_t left_ms = exchange->expires_ms > now.wall_ms ? exchange->expires_ms - now.wall_ms : 0;
+    return now.mono_us +
+           1000 * (exchange->expires_ms != 0 && left_ms < wait_ms ? left_ms : wait_ms);
 }
 
 bool rf_api_make_watch(struct rf_item_op *op, const struct rf_item_request *item)
 {
     struct rf_watch *watch = RF_NEW(struct rf_watch);
-    struct rf_time   now = rf_loop_now(&op->exchange->host->base.loop);
     if (watch == NULL) {
         return false;
     }
     _Static_assert(sizeof(watch->after) == sizeof(item->after), "both hold a version");
     memcpy(watch->after, item->after, sizeof(watch->after));
-    watch->ends_us = now.mono_us + allowed_wait_ms(op->exchange, item->wait_ms, now.wall_ms) * 1000;
+    watch->ends_us = rf_api_wait_ends_us(op->exchange, item->wait_ms);
     rf_assert(item->wait_ms != 0 && op->watch == NULL);
     op->watch = watch;
     op->exchange->waits = true;

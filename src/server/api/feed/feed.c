@@ -1,0 +1,310 @@
+/* The course of a request for changes: a round, and while the client waits, rests and further rounds. */
+#include "server/api/feed/feed.h"
+
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "server/api/feed/feed_private.h"
+#include "server/host/watches.h"
+#include "server/http/admit.h"
+#include "server/http/connection.h"
+#include "server/http/watch.h"
+
+#define PACE_US 200000u     /* at least between the rounds of a reader that waits */
+#define QUIET_US 5000000u   /* at most, since a notice may be lost */
+#define SPREAD_US 20000u    /* after a notice, until all replicas have logged the write */
+#define PATIENCE_US 500000u /* with a member for which the others can stand in */
+#define FOLLOWS_MS 60000u   /* a reader with a younger cursor has not been away */
+
+static void begin_round(struct rf_feed *feed, bool seeks_end);
+
+static void drop_round(struct rf_feed *feed)
+{
+    rf_view_drop(feed->round.view);
+    rf_buf_fini(&feed->round.keys);
+    rf_mem_free(feed->round.sorted);
+    feed->round = (struct rf_feed_round){0};
+}
+
+/* ---- Waiting ---- */
+
+static void wake_at(struct rf_feed *feed, uint64_t due_us)
+{
+    feed->due_us = due_us;
+    rf_watch_wake_at(feed->timer.watch, due_us);
+}
+
+static void rest_until(struct rf_feed *feed, uint64_t due_us)
+{
+    wake_at(feed, due_us < feed->ends_us ? due_us : feed->ends_us);
+}
+
+static void rest_briefly(struct rf_feed *feed)
+{
+    rest_until(feed, feed->round.began_us + PACE_US);
+}
+
+/* A notice ends the watch. It is renewed only now and then, since all of the table's writes may lie outside the prefix. */
+static void wait_for_writes(struct rf_feed *feed)
+{
+    uint64_t now_us = rf_feed_now(feed).mono_us;
+    bool     has_notice = feed->timer.watch->changed;
+    if (feed->watched_us == 0 ||
+        now_us - feed->watched_us >= (has_notice ? QUIET_US : RF_WATCH_US - 2 * QUIET_US)) {
+        rf_feed_watch_table(feed,
+                            rest_briefly); /* the next round finds what came before the watch */
+    } else if (has_notice) {
+        rest_briefly(feed);
+    } else {
+        rest_until(feed, now_us + QUIET_US);
+    }
+}
+
+/* Notices and `hurry` call it early. */
+static void on_wake(struct rf_item_op *timer)
+{
+    struct rf_feed *feed = rf_feed_of(timer);
+    uint64_t        now_us = rf_feed_now(feed).mono_us;
+    bool            is_due = now_us >= feed->due_us;
+    if (feed->round.n_asked != 0) {
+        wake_at(feed, is_due ? now_us + PATIENCE_US : feed->due_us);
+        if (is_due) {
+            rf_feed_leave_late_logs(feed);
+        }
+    } else if (now_us >= feed->ends_us) {
+        rf_feed_answer(feed);
+    } else if (is_due) {
+        begin_round(feed, false);
+    } else {
+        uint64_t paced_us = feed->round.began_us + PACE_US;
+        uint64_t soon_us = now_us + SPREAD_US > paced_us ? now_us + SPREAD_US : paced_us;
+        rest_until(feed, soon_us < feed->due_us ? soon_us : feed->due_us);
+    }
+}
+
+/* ---- A round ---- */
+
+/* F10 */
+static void name_silent(struct rf_feed *feed)
+{
+    const struct rf_ring *ring = feed->round.view->ring;
+    char                  names[128] = "";
+    size_t                size = 0;
+    for (uint32_t i = 0; i < ring->n_members && size < sizeof(names); i++) {
+        if (feed->cursor.members[i].log == RF_FEED_SILENT && feed->cursor.members[i].region != 0) {
+            size += (size_t)snprintf(names + size, sizeof(names) - size, "%s%s",
+                                     size == 0 ? "" : ", ", ring->members[i].name);
+        }
+    }
+    feed->rc = RF_QUORUM_UNAVAILABLE;
+    snprintf(feed->detail, sizeof(feed->detail),
+             "%.40s cannot read the log of %s%s, and the other logs may lack changes",
+             feed->host->base.server->config.node.name, names, size < sizeof(names) ? "" : "…");
+}
+
+static bool has_unread_pages(const struct rf_feed_cursor *cursor)
+{
+    bool has_some = cursor->stage == RF_FEED_IN_ROUND && cursor->next_time_ms == 0;
+    for (uint32_t i = 0; i < cursor->n_members && !has_some; i++) {
+        const struct rf_feed_member *member = &cursor->members[i];
+        has_some =
+            member->node != 0 && (member->log == RF_FEED_UNASKED || member->log == RF_FEED_MORE);
+    }
+    return has_some;
+}
+
+static void end_round(struct rf_feed *feed)
+{
+    struct rf_feed_cursor *cursor = &feed->cursor;
+    bool                   has_more = has_unread_pages(cursor);
+    rf_feed_pass_pages(cursor, feed->round.view->ring, false);
+    /* A round of several answers proves only the time of its first one, and the reader may have been away since. */
+    feed->has_caught_up =
+        !has_more && cursor->next_time_ms != 0 && cursor->stage != RF_FEED_IN_ROUND;
+    cursor->stage = feed->has_caught_up ? RF_FEED_CAUGHT_UP : RF_FEED_BEHIND;
+    cursor->time_ms =
+        cursor->next_time_ms > cursor->time_ms ? cursor->next_time_ms : cursor->time_ms;
+    cursor->n_listings = has_more ? cursor->n_listings : 0;
+    if (!has_more && cursor->next_time_ms == 0 && feed->lines.size == 0) {
+        name_silent(feed);
+    }
+}
+
+static void on_items(struct rf_feed *feed)
+{
+    const struct rf_feed_round *round = &feed->round;
+    if (feed->rc == RF_OK && round->n_done < round->n_keys) {
+        feed->cursor.stage = RF_FEED_IN_ROUND;
+        rf_buf_clear(&feed->cursor.place);
+        rf_buf_append_slice(&feed->cursor.place, round->sorted[round->n_done]);
+    } else if (feed->rc == RF_OK) {
+        end_round(feed);
+    }
+    if (feed->has_caught_up && feed->lines.size == 0 && rf_feed_now(feed).mono_us < feed->ends_us) {
+        wait_for_writes(feed);
+    } else {
+        rf_feed_answer(feed);
+    }
+}
+
+/* A reader may empty its copy at this line, so it comes only when there are enough replicas for the pages. */
+static void begin_listing(struct rf_feed *feed)
+{
+    struct rf_feed_cursor *cursor = &feed->cursor;
+    const struct rf_ring  *ring = feed->round.view->ring;
+    const struct rf_table *table = feed->round.table;
+    uint32_t               n = rf_feed_fewest_owners(cursor, ring, table, rf_feed_is_at_end);
+    if (n < table->side[0].read_quorum && n < table->side[0].n_serving) {
+        name_silent(feed);
+        return;
+    }
+    rf_feed_pass_pages(cursor, ring, true);
+    rf_feed_name_table(ring, table, cursor->table);
+    rf_buf_clear(&cursor->place);
+    cursor->stage = RF_FEED_IN_LISTING;
+    cursor->n_listings++;
+    rf_buf_append_str(rf_feed_new_line(feed), "{\"listing\":\"begin\"}");
+}
+
+static void on_logs(struct rf_feed *feed)
+{
+    struct rf_feed_cursor      *cursor = &feed->cursor;
+    const struct rf_feed_round *round = &feed->round;
+    const struct rf_ring       *ring = round->view->ring;
+    wake_at(feed, UINT64_MAX);
+    if (cursor->stage != RF_FEED_IN_ROUND) {
+        cursor->next_time_ms =
+            rf_feed_is_covered(cursor, ring, round->table, rf_feed_is_at_end) ? round->time_ms : 0;
+    }
+    if (feed->rc != RF_OK) {
+        rf_feed_answer(feed);
+    } else if (round->seeks_end) {
+        begin_listing(feed);
+        rf_feed_answer(feed);
+    } else if (round->is_overrun && cursor->n_listings >= 2 &&
+               cursor->given_ms + FOLLOWS_MS > rf_feed_now(feed).wall_ms) {
+        feed->rc = RF_LOG_TOO_SHORT;
+        rf_feed_answer(feed);
+    } else if (round->has_gap || rf_feed_may_have_lost(cursor, ring, round->table)) {
+        begin_round(feed, true);
+    } else {
+        rf_feed_read_items(feed, on_items);
+    }
+}
+
+static void begin_round(struct rf_feed *feed, bool seeks_end)
+{
+    struct rf_feed_round *round = &feed->round;
+    struct rf_time        now = rf_feed_now(feed);
+    drop_round(feed);
+    feed->has_caught_up = false;
+    round->began_us = now.mono_us;
+    round->view = rf_view_take((struct rf_view *)rf_shard_view(feed->host->shard));
+    round->table = rf_view_table_by_id(round->view, feed->table);
+    if (round->table == NULL || round->table->side[0].serving == NULL ||
+        atomic_load(&feed->host->base.server->left)) {
+        rf_feed_answer(feed); /* the next request learns why */
+        return;
+    }
+    round->seeks_end =
+        seeks_end || rf_feed_must_list(&feed->cursor, round->view->ring, round->table, now.wall_ms);
+    if (!rf_feed_meet(&feed->cursor, round->view->ring, round->table)) {
+        feed->rc = RF_NO_MEMORY;
+        rf_feed_answer(feed);
+        return;
+    }
+    if (round->seeks_end) {
+        feed->cursor.stage = RF_FEED_BEHIND;
+    }
+    wake_at(feed, now.mono_us + (round->seeks_end ? QUIET_US : PATIENCE_US));
+    rf_feed_read_logs(feed, on_logs);
+}
+
+/* ---- Life ---- */
+
+static void hurry(struct rf_work *work)
+{
+    struct rf_feed *feed = (struct rf_feed *)work;
+    feed->ends_us = 0;
+    if (feed->timer.watch != NULL && feed->timer.watch->rests) {
+        rf_watch_wake_at(feed->timer.watch, 0);
+    }
+}
+
+static void free_feed(struct rf_work *work)
+{
+    struct rf_feed *feed = (struct rf_feed *)work;
+    rf_feed_forget_logs(feed);
+    rf_feed_drop_reads(feed);
+    drop_round(feed);
+    rf_watch_forget(&feed->timer);
+    rf_admit_count(feed->host, 0, &feed->counted);
+    rf_feed_cursor_fini(&feed->cursor);
+    rf_buf_fini(&feed->credentials);
+    rf_buf_fini(&feed->lines);
+    rf_mem_free(feed);
+}
+
+/* A cursor says nothing about keys that its role could not read. Rights outside the feed's prefix do not matter. */
+static uint64_t hash_rights(const struct rf_feed *feed)
+{
+    uint64_t sum = 2;
+    for (const char *at = feed->role.prefixes; *at != 0; at += strlen(at) + 1) {
+        sum += rf_slice_starts_with(rf_slice_str(at), rf_list_key(&feed->prefix))
+                   ? rf_hash64(rf_slice_str(at), 0)
+                   : 0;
+    }
+    return rf_role_has_key(&feed->role, rf_list_key(&feed->prefix)) ? 1 : sum;
+}
+
+static void begin(struct rf_feed *feed, const struct rf_table *table)
+{
+    struct rf_feed_cursor *cursor = &feed->cursor;
+    struct rf_time         now = rf_feed_now(feed);
+    uint64_t rights = hash_rights(feed), age_us = (now.wall_ms - cursor->given_ms) * 1000;
+    bool     must_list =
+        (cursor->rights != 0 && cursor->rights != rights) ||
+        rf_feed_must_list(cursor, rf_shard_view(feed->host->shard)->ring, table, now.wall_ms);
+    cursor->rights = rights;
+    feed->table = table->id;
+    if (!must_list && cursor->stage == RF_FEED_IN_LISTING && rf_feed_answer_page(feed, table)) {
+        return;
+    }
+    feed->exchange->waits = feed->ends_us > now.mono_us;
+    feed->timer = (struct rf_item_op){.exchange = &feed->own,
+                                      .item = rf_watch_prefix_token(table->id, rf_slice_str(""))};
+    if (!rf_watch_begin_timer(&feed->timer, on_wake)) {
+        feed->rc = RF_NO_MEMORY;
+        rf_feed_answer(feed);
+    } else if (!must_list && cursor->stage == RF_FEED_CAUGHT_UP && age_us < PACE_US &&
+               feed->ends_us > now.mono_us + 2 * PACE_US) {
+        feed->round.began_us = now.mono_us - age_us;
+        rest_briefly(feed);
+    } else {
+        begin_round(feed, must_list || cursor->stage == RF_FEED_IN_LISTING);
+    }
+}
+
+void rf_api_changes(struct rf_exchange *exchange)
+{
+    uint64_t held = sizeof(struct rf_feed) + 4 * exchange->body.size; /* the decoded cursor */
+    struct rf_feed *feed = rf_receive_has_room(exchange, held) ? RF_NEW(struct rf_feed) : NULL;
+    if (feed == NULL) {
+        rf_pager_problem(exchange, RF_OVERLOADED);
+        return;
+    }
+    feed->work = (struct rf_work){.hurry = hurry, .free = free_feed};
+    feed->exchange = exchange;
+    feed->host = feed->own.host = exchange->host;
+    exchange->work = feed->own.work = &feed->work;
+    rf_exchange_hold(exchange, held);
+    struct rf_item_request item = {.kind = RF_CLIENT_GET};
+    const struct rf_table *table = rf_feed_take_request(feed, &item);
+    if (table != NULL) {
+        begin(feed, table);
+    } else if (!item.elsewhere || !rf_relay(exchange, item.detail)) {
+        rf_exchange_problem(exchange, item.rc, item.detail[0] == 0 ? NULL : item.detail, NULL);
+    }
+    rf_item_fini(&item);
+}

@@ -1,0 +1,9 @@
+/* POST /api/v1/tables/{table}/changes: one round of a table's change feed, or one page of its listing (README.md). */
+#ifndef RF_SERVER_API_FEED_FEED_H
+#define RF_SERVER_API_FEED_FEED_H
+
+#include "server/http/exchange.h"
+
+void rf_api_changes(struct rf_exchange *exchange);
+
+#endif

@@ -1,0 +1,261 @@
+/* The first half of a round: a page of each member's log, by the route that release 0.3 has, too. */
+#include <stdio.h>
+
+#include "format/codec.h"
+#include "http/base64.h"
+#include "http/scan.h"
+#include "server/api/feed/feed_private.h"
+#include "server/api/feed/values.h"
+#include "server/http/relay.h"
+#include "storage/wal/change_reader.h"
+
+#define ASKED_MAX 8u /* members at a time */
+/* Once the pages of a round weigh so much, further members are left to the next rounds. */
+#define ROUND_BYTES (4u * RF_LOG_PAGE_BYTES)
+
+enum { CHANGES, POSITION, AT_END, GAP, TIME, HORIZON, MEMBER_ID, TABLE_ID, CODE, N_NAMES };
+static const char *const names[N_NAMES] = {"changes", "position",  "at_end",   "gap", "time",
+                                           "horizon", "member_id", "table_id", "code"};
+
+static void on_page(void *user, uint64_t node, struct rf_slice body);
+
+static void decode(const struct rf_feed_mark *mark, struct rf_change_position *ret_position)
+{
+    if (!rf_change_position_decode(rf_buf_slice(&mark->position), ret_position)) {
+        *ret_position = (struct rf_change_position){0}; /* the mark is empty */
+    }
+}
+
+static const char *name_of(const struct rf_feed *feed, const struct rf_feed_member *member)
+{
+    return feed->round.view->ring->members[member - feed->cursor.members].name;
+}
+
+/* A round that is read again loses the member's page, and with it the time that it would have proved. */
+static void pass_over(struct rf_feed *feed, struct rf_feed_member *member)
+{
+    feed->cursor.next_time_ms = member->next.position.size != 0 ? 0 : feed->cursor.next_time_ms;
+    member->log = RF_FEED_SILENT;
+    rf_buf_clear(&member->next.position);
+}
+
+/* F9 */
+static void note_lack(struct rf_feed *feed, const struct rf_feed_member *member, bool is_old)
+{
+    feed->rc = RF_CHANGE_LOG_OFF;
+    snprintf(feed->detail, sizeof(feed->detail), "%s %s", name_of(feed, member),
+             is_old ? "runs a release without a change log: upgrade it" : RF_KEEPS_NO_LOG);
+}
+
+/* ---- Asking ---- */
+
+static bool ask_other(struct rf_feed *feed, uint64_t node,
+                      const struct rf_change_position *position)
+{
+    struct rf_buf target = {0}, bytes = {0};
+    rf_change_position_encode(position, &bytes);
+    rf_buf_printf(&target,
+                  "/api/v1/tables/%s/log?newer_than=%llu&position=", feed->round.table->name,
+                  (unsigned long long)feed->round.horizon_ms);
+    rf_base64_encode_url(&target, rf_buf_slice(&bytes));
+    rf_buf_append_str(&target, "&prefix=");
+    for (size_t i = 0; i < feed->prefix.size; i++) {
+        rf_buf_printf(&target, "%%%02X", feed->prefix.bytes[i]);
+    }
+    bool is_asked =
+        !target.failed && !bytes.failed && !feed->credentials.failed &&
+        rf_relay_get(feed->host, node, rf_buf_slice(&target), rf_buf_slice(&feed->credentials),
+                     (struct rf_relay_caller){on_page, feed});
+    rf_buf_fini(&target);
+    rf_buf_fini(&bytes);
+    return is_asked;
+}
+
+/* A member that misses the beginning of a listing may cause another one, so then even one that was late before is asked. */
+static void ask(struct rf_feed *feed, struct rf_feed_member *member)
+{
+    struct rf_feed_round     *round = &feed->round;
+    const struct rf_server   *server = feed->host->base.server;
+    struct rf_change_position position;
+    bool                      is_asked = false;
+    decode(round->seeks_end ? &member->next : &member->done, &position);
+    position.seeks_end = round->seeks_end;
+    if (member->node != rf_db_node(server->db)) {
+        is_asked = (round->seeks_end || !rf_relay_is_overdue(feed->host, member->node)) &&
+                   ask_other(feed, member->node, &position);
+    } else if (server->change_log == NULL) {
+        note_lack(feed, member, false);
+    } else {
+        struct rf_log_query query = {round->table, &feed->role, &feed->prefix, &position,
+                                     round->horizon_ms};
+        round->own_log =
+            rf_api_log_read(feed->host, &query, (struct rf_relay_caller){on_page, feed});
+        is_asked = round->own_log != NULL;
+    }
+    if (is_asked) {
+        member->log = RF_FEED_ASKED;
+        round->n_asked++;
+    } else {
+        pass_over(feed, member);
+    }
+}
+
+/* Each round begins at another member, so that all get their turn while the reader is far behind. */
+static void ask_more(struct rf_feed *feed)
+{
+    struct rf_feed_round *round = &feed->round;
+    uint32_t              n = round->view->ring->n_members;
+    while (round->n_looked_at < n && round->n_asked < ASKED_MAX && feed->rc == RF_OK) {
+        struct rf_feed_member *member =
+            &feed->cursor.members[(round->began_us + round->n_looked_at++) % n];
+        bool is_wanted = feed->cursor.stage == RF_FEED_IN_ROUND ? member->next.position.size != 0
+                                                                : member->node != 0;
+        if (is_wanted && round->weight < ROUND_BYTES && rf_feed_has_room(feed)) {
+            ask(feed, member);
+        } else if (feed->cursor.stage == RF_FEED_IN_ROUND && member->node != 0) {
+            pass_over(feed, member);
+        }
+    }
+    if (round->n_asked == 0) {
+        feed->then(feed);
+    }
+}
+
+void rf_feed_read_logs(struct rf_feed *feed, rf_feed_step *then)
+{
+    feed->then = then;
+    feed->round.horizon_ms = rf_feed_horizon(&feed->cursor);
+    feed->round.time_ms = UINT64_MAX;
+    for (uint32_t i = 0; i < feed->cursor.n_members; i++) {
+        struct rf_feed_member *member = &feed->cursor.members[i];
+        if (member->log == RF_FEED_SILENT) { /* it has left */
+            pass_over(feed, member);
+        } else if (feed->cursor.stage != RF_FEED_IN_ROUND) {
+            rf_buf_clear(&member->next.position);
+        }
+    }
+    ask_more(feed);
+}
+
+void rf_feed_forget_logs(struct rf_feed *feed)
+{
+    rf_relay_forget(feed->host, feed);
+    rf_api_log_forget(feed->round.own_log);
+    feed->round.own_log = NULL;
+    feed->round.n_asked = 0;
+}
+
+void rf_feed_leave_late_logs(struct rf_feed *feed)
+{
+    if (!rf_feed_is_covered(&feed->cursor, feed->round.view->ring, feed->round.table,
+                            rf_feed_responds)) {
+        return;
+    }
+    rf_feed_forget_logs(feed);
+    for (uint32_t i = 0; i < feed->cursor.n_members; i++) {
+        if (feed->cursor.members[i].log == RF_FEED_ASKED) {
+            pass_over(feed, &feed->cursor.members[i]);
+        }
+    }
+    ask_more(feed);
+}
+
+/* ---- Pages ---- */
+
+static bool take_key(struct rf_feed_round *round, struct rf_slice change)
+{
+    static const char *const forms[] = {"key", "key_b64"};
+    struct rf_slice          key[2] = {0};
+    size_t                   before = round->keys.size;
+    rf_put_u16(&round->keys, 0);
+    bool is_key = rf_scan_members(change, forms, 2, key) &&
+                  (key[0].size != 0 ? rf_feed_take_text(key[0], &round->keys)
+                                    : rf_feed_take_base64(rf_feed_unquoted(key[1]), &round->keys));
+    size_t size = round->keys.size - before - 2;
+    if (!is_key || round->keys.failed || size == 0 || size > RF_KEY_MAX) {
+        round->keys.size = before;
+        return false;
+    }
+    rf_store_le(round->keys.data + before, size, 2);
+    round->n_keys++;
+    return true;
+}
+
+/* A page that is read again may end earlier in some of the member's logs. The round then has only what all readings had (F5). */
+static bool clip_round(struct rf_feed *feed, struct rf_feed_member *member,
+                       const struct rf_change_position *end)
+{
+    struct rf_change_position next;
+    decode(&member->next, &next);
+    if (rf_change_position_clip(&next, end)) {
+        feed->cursor.next_time_ms = 0;
+        member->next.horizon_ms = member->done.horizon_ms;
+        rf_buf_clear(&member->next.position);
+        rf_change_position_encode(&next, &member->next.position);
+    }
+    return !member->next.position.failed;
+}
+
+/* False: the page is of no use. A member may not know a new table yet. @param end room for the page's mark */
+static bool take_page(struct rf_feed *feed, struct rf_feed_member *member,
+                      const struct rf_slice page[N_NAMES], struct rf_feed_mark *end)
+{
+    struct rf_feed_round     *round = &feed->round;
+    struct rf_change_position from, to;
+    struct rf_slice           change;
+    uint64_t                  time_ms = 0;
+    if (rf_feed_id(rf_feed_unquoted(page[MEMBER_ID])) != member->node ||
+        rf_feed_id(rf_feed_unquoted(page[TABLE_ID])) != feed->table ||
+        !rf_slice_number(page[TIME], &time_ms) ||
+        !rf_feed_mark_take(end, page[POSITION], page[HORIZON])) {
+        return false;
+    }
+    for (struct rf_scan changes = rf_scan_of(page[CHANGES]); rf_scan_element(&changes, &change);) {
+        if (!take_key(round, change)) {
+            return false;
+        }
+    }
+    bool has_gap = rf_slice_is(page[GAP], "true"), is_at_end = rf_slice_is(page[AT_END], "true");
+    decode(&member->done, &from);
+    decode(end, &to);
+    member->log = is_at_end ? RF_FEED_AT_END : RF_FEED_MORE;
+    member->has_restarted = from.run_id != 0 && from.run_id != to.run_id;
+    round->has_gap = round->has_gap || has_gap;
+    round->is_overrun = round->is_overrun || (has_gap && from.run_id == to.run_id);
+    round->time_ms = is_at_end && time_ms < round->time_ms ? time_ms : round->time_ms;
+    round->weight += is_at_end || round->seeks_end ? page[CHANGES].size : RF_LOG_PAGE_BYTES;
+    if (feed->cursor.stage == RF_FEED_IN_ROUND) {
+        return clip_round(feed, member, &to);
+    }
+    member->next.horizon_ms = is_at_end ? end->horizon_ms : member->done.horizon_ms;
+    return true;
+}
+
+static void on_page(void *user, uint64_t node, struct rf_slice body)
+{
+    struct rf_feed        *feed = user;
+    struct rf_feed_round  *round = &feed->round;
+    struct rf_feed_member *member = &feed->cursor.members[rf_ring_by_node(round->view->ring, node)];
+    struct rf_slice        page[N_NAMES] = {0};
+    struct rf_feed_mark    again = {0};
+    round->own_log = node == rf_db_node(feed->host->base.server->db) ? NULL : round->own_log;
+    if (feed->host->base.server->ended) {
+        return;
+    }
+    round->n_asked--;
+    bool is_json = rf_scan_members(body, names, N_NAMES, page);
+    bool is_old =
+        is_json && rf_slice_is(rf_feed_unquoted(page[CODE]), rf_rc_code(RF_ROUTE_NOT_FOUND));
+    if (is_old ||
+        (is_json && rf_slice_is(rf_feed_unquoted(page[CODE]), rf_rc_code(RF_CHANGE_LOG_OFF)))) {
+        note_lack(feed, member, is_old);
+    }
+    if (!is_json || !take_page(feed, member, page,
+                               feed->cursor.stage == RF_FEED_IN_ROUND ? &again : &member->next)) {
+        pass_over(feed, member);
+    } else if (round->seeks_end && member->log == RF_FEED_MORE) {
+        ask(feed, member);
+    }
+    rf_buf_fini(&again.position);
+    ask_more(feed);
+}
