@@ -131,8 +131,11 @@ class Shop:
             self.store.patch(product, [{"op": "absent", "path": f"/holds/{hold}"},
                                        {"op": "add", "path": f"/holds/{hold}", "value": count},
                                        {"op": "incr", "path": "/stock", "value": -count, "min": 0}], table="products")
-        except Refused:
-            return hold in (self.read("products", product) or {"holds": {}})["holds"]
+        except Refused as refusal:
+            item = self.read("products", product)
+            if item is not None and refusal.problem.get("reason") in ("missing", "data"):
+                raise  # the product is not sold out, but its item needs mending
+            return item is not None and hold in item["holds"]
         return True
 
     def decide(self, key: str, state: str) -> Any:
@@ -143,9 +146,12 @@ class Shop:
         return self.read("orders", key)
 
     def release(self, product: str, hold: str, returned: int) -> None:
-        with contextlib.suppress(Refused):  # it has no such hold
+        try:
             self.store.patch(product, [{"op": "remove", "path": f"/holds/{hold}"},
                                        {"op": "incr", "path": "/stock", "value": returned}], table="products")
+        except Refused as refusal:
+            if refusal.problem.get("reason") == "data":  # else it has no such hold
+                raise
 
 
 def main() -> None:

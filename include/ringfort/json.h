@@ -61,6 +61,7 @@ struct rf_json {
     uint32_t        depth_;      /* arrays and objects that are open */
     bool            is_first_;   /* the innermost one has had no value yet */
     bool            is_due_;     /* a value comes next */
+    bool takes_halves;           /* set it to accept unpaired surrogates; they decode as in WTF-8 */
 };
 
 enum rf_json_type {
@@ -158,7 +159,7 @@ static inline uint32_t rf_json_escape_(struct rf_bytes text, uint64_t *at, uint8
     uint32_t low = code >= 0xd800 && code < 0xdc00 ? rf_json_unit_(text, *at + 6) : 0;
     if (low >= 0xdc00 && low < 0xe000) {
         code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-    } else if (code == UINT32_MAX || (code >= 0xd800 && code < 0xe000)) {
+    } else if (code == UINT32_MAX) {
         return 0;
     }
     uint32_t size = code < 0x80 ? 1 : code < 0x800 ? 2 : code < 0x10000 ? 3 : 4;
@@ -168,6 +169,12 @@ static inline uint32_t rf_json_escape_(struct rf_bytes text, uint64_t *at, uint8
     to[0] = (uint8_t)(size == 1 ? code : 0xff00u >> size | code); /* `size` leading ones */
     *at += size == 4 ? 12 : 6;
     return size;
+}
+
+/* Do these three bytes encode a surrogate? */
+static inline bool rf_json_is_half_(const uint8_t *bytes)
+{
+    return bytes[0] == 0xed && (bytes[1] & 0xe0) == 0xa0 && (bytes[2] & 0xc0) == 0x80;
 }
 
 /* Where the ASCII characters end that need no escape. */
@@ -198,6 +205,7 @@ static inline bool rf_json_quoted_(struct rf_json *json, struct rf_json_quoted *
         if (byte == '\\') {
             uint8_t decoded[4];
             size = rf_json_escape_(text, &at, decoded);
+            size = size == 3 && !json->takes_halves && rf_json_is_half_(decoded) ? 0 : size;
             saved += at - json->at - size;
         } else if (byte >= 0x80) {
             size = rf_json_utf8_(text, at);
@@ -298,7 +306,7 @@ static inline bool rf_json_step_(struct rf_json *json, struct rf_json_quoted *re
 /* A reader of a text that has one value. The text needs no NUL at its end. */
 static inline struct rf_json rf_json_begin(struct rf_bytes text)
 {
-    struct rf_json json = {text, 0, NULL, RF_JSON_NESTING_MAX, 0, false, true};
+    struct rf_json json = {text, 0, NULL, RF_JSON_NESTING_MAX, 0, false, true, false};
     return json;
 }
 
@@ -550,11 +558,12 @@ static inline int32_t rf_json_refuse(const struct rf_json *json, struct rf_error
 struct rf_json_writer {
     struct rf_conflict_out *out;
     bool                    needs_comma_;
+    bool                    keeps_halves; /* set it to escape decoded surrogates again */
 };
 
 static inline struct rf_json_writer rf_json_write_to(struct rf_conflict_out *out)
 {
-    struct rf_json_writer writer = {out, false};
+    struct rf_json_writer writer = {out, false, false};
     return writer;
 }
 
@@ -608,6 +617,12 @@ static inline void rf_json_put_string(struct rf_json_writer *writer, struct rf_b
             rf_put(writer->out, escape, 6);
         } else if (byte < 0x80) {
             rf_put(writer->out, byte == '"' ? "\\\"" : "\\\\", 2);
+        } else if (writer->keeps_halves && at + 2 < content.size &&
+                   rf_json_is_half_(content.data + at)) {
+            uint32_t bits = (content.data[at + 1] & 63u) << 6 | (content.data[at + 2] & 63u);
+            char escape[6] = {'\\', 'u', 'd', hex[bits >> 8], hex[bits >> 4 & 15], hex[bits & 15]};
+            rf_put(writer->out, escape, 6);
+            at += 2;
         } else {
             rf_put(writer->out, "\xef\xbf\xbd", 3);
         }

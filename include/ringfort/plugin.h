@@ -156,8 +156,11 @@ struct rf_value {
 };
 
 enum rf_conflict_flags {
-    RF_WRITING = 1, /* merge: for a write, whose value is the last one; otherwise for a reader */
-    RF_SEES_ALL = 2 /* the values hold every write acknowledged before this call */
+    RF_WRITING = 1,  /* merge: for a write, whose value is the last one; otherwise for a reader */
+    RF_SEES_ALL = 2, /* the values hold every write acknowledged before this call */
+#if RF_MINOR >= 2
+    RF_MERGE_PATCH = 4 /* update: sent as application/merge-patch+json; since Ringfort 0.4 */
+#endif
 };
 
 struct rf_conflict_in {
@@ -243,6 +246,16 @@ static inline int32_t rf_put_number(struct rf_conflict_out *out, int64_t number)
 #if RF_MINOR >= 2
 /* Bytes of the value that `update` gets or puts, and of what the client sends to it. */
 #define RF_UPDATE_MAX (128u << 10)
+
+enum rf_reason { RF_REASON_BOUND = 1, RF_REASON_TEST, RF_REASON_MISSING, RF_REASON_DATA };
+
+/* After rf_fail(), gives a refusal its `reason`. That lies behind the text, where servers before 0.4 ignore it. */
+static inline int32_t rf_refuse_for(struct rf_error *error, enum rf_reason reason)
+{
+    error->text[sizeof(error->text) - 2] = 0;
+    error->text[sizeof(error->text) - 1] = (char)reason;
+    return RF_REFUSED;
+}
 #endif
 
 struct rf_conflict_ops {

@@ -41,6 +41,31 @@ static struct decimal decimal_of(const struct node *number)
     return decimal;
 }
 
+bool tree_integer(const struct node *node, int64_t *ret_number)
+{
+    if (node->type != RF_JSON_NUMBER) {
+        return false;
+    }
+    struct decimal decimal = decimal_of(node);
+    int64_t        n_places = decimal.digits == decimal.end ? 0 : decimal.power, number = 0;
+    for (int64_t i = 0; i < n_places; i++) { /* the first digit is not 0, so the 20th overflows */
+        int64_t digit = 0;
+        if (decimal.digits < decimal.end) {
+            decimal.digits += *decimal.digits == '.';
+            digit = *decimal.digits++ - '0';
+        }
+        if (__builtin_mul_overflow(number, 10, &number) ||
+            __builtin_add_overflow(number, decimal.is_negative ? -digit : digit, &number)) {
+            return false;
+        }
+    }
+    if (decimal.digits != decimal.end) {
+        return false;
+    }
+    *ret_number = number;
+    return true;
+}
+
 static bool numbers_equal(const struct node *one, const struct node *other)
 {
     struct decimal a = decimal_of(one), b = decimal_of(other);

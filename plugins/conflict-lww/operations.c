@@ -35,15 +35,6 @@ void message_add(struct rf_conflict_out *message, const char *text)
     rf_put(message, text, strlen(text));
 }
 
-bool integer_of(const struct node *node, int64_t *ret_number)
-{
-    if (node->type != RF_JSON_NUMBER) {
-        return false;
-    }
-    struct rf_json json = rf_json_begin(text_of(node));
-    return rf_json_read_integer(&json, ret_number);
-}
-
 /* The functions below return NULL, or what is wrong. */
 
 static const char *read_pointer(struct forest *forest, const struct node *node,
@@ -87,9 +78,9 @@ static const char *read_numbers(struct node *const members[], struct operation *
     operation->amount = 1;
     operation->min = INT64_MIN;
     operation->max = INT64_MAX;
-    if ((members[VALUE] != NULL && !integer_of(members[VALUE], &operation->amount)) ||
-        (members[MIN] != NULL && !integer_of(members[MIN], &operation->min)) ||
-        (members[MAX] != NULL && !integer_of(members[MAX], &operation->max))) {
+    if ((members[VALUE] != NULL && !tree_integer(members[VALUE], &operation->amount)) ||
+        (members[MIN] != NULL && !tree_integer(members[MIN], &operation->min)) ||
+        (members[MAX] != NULL && !tree_integer(members[MAX], &operation->max))) {
         return "\"value\", \"min\" and \"max\" of incr are whole numbers of 64 bits";
     }
     return operation->min > operation->max ? "\"min\" is above \"max\"" : NULL;
@@ -157,14 +148,22 @@ static const char *read_operation(struct forest *forest, const struct node *obje
     return fault == NULL && verb == INCR ? read_numbers(members, operation) : fault;
 }
 
+bool is_operation(struct forest *forest, const struct node *value)
+{
+    struct operation unused;
+    return read_operation(forest, value, &unused) == NULL;
+}
+
 int32_t operations_read(struct forest *forest, struct rf_bytes text,
                         struct operations *ret_operations, struct rf_error *error)
 {
-    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */
-        text = (struct rf_bytes){text.data + 3, text.size - 3};
-    }
-    struct rf_json     json = rf_json_begin(text);
+    struct rf_json     json = tree_reader(text);
     const struct node *array = tree_parse(forest, &json);
+    if (array != NULL && array->type == RF_JSON_OBJECT) {
+        return rf_fail(
+            error, RF_BAD_VALUE,
+            "a patch is a JSON array of operations; to merge an object into the item, send it as application/merge-patch+json");
+    }
     if (array == NULL || array->type != RF_JSON_ARRAY) {
         return rf_json_refuse(&json, error,
                               "a patch is a JSON array of operations, such as "

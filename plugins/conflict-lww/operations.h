@@ -31,8 +31,8 @@ struct operations {
 int32_t operations_read(struct forest *forest, struct rf_bytes text,
                         struct operations *ret_operations, struct rf_error *error);
 
-/* False: the value is no whole number of 64 bits. */
-bool integer_of(const struct node *node, int64_t *ret_number);
+/* Would the value be a valid operation of a patch? */
+bool is_operation(struct forest *forest, const struct node *value);
 /* Clears the error, and returns an answer whose bytes go into its text. What does not fit is left out. */
 struct rf_conflict_out message_begin(struct rf_error *error);
 void                   message_add(struct rf_conflict_out *message, const char *text);

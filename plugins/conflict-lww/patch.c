@@ -21,6 +21,7 @@ struct place {
     struct node    *parent; /* NULL: it is the whole value */
     struct rf_bytes name;
     bool            is_ambiguous; /* a name on the way occurs twice in its object */
+    bool            is_blocked;   /* a value on the way is no object or array */
 };
 
 /* ---- Refusals ---- */
@@ -42,17 +43,30 @@ static struct rf_conflict_out about(struct document *document, const struct poin
     return message;
 }
 
-static int32_t refuse(struct document *document, const struct pointer *pointer, const char *text)
+static int32_t refuse(struct document *document, enum rf_reason reason,
+                      const struct pointer *pointer, const char *text)
 {
     about(document, pointer, text);
-    return RF_REFUSED;
+    return rf_refuse_for(document->error, reason);
 }
 
-static int32_t refuse_missing(struct document *document, const struct pointer *pointer,
-                              const char *text)
+static int32_t refuse_item(struct document *document, enum rf_reason reason, const char *text)
 {
-    return document->root == NULL ? rf_fail(document->error, RF_REFUSED, "there is no item")
-                                  : refuse(document, pointer, text);
+    rf_fail(document->error, RF_REFUSED, text);
+    return rf_refuse_for(document->error, reason);
+}
+
+static int32_t refuse_missing(struct document *document, enum rf_reason reason,
+                              const struct pointer *pointer, const char *text)
+{
+    return document->root == NULL ? refuse_item(document, reason, "there is no item")
+                                  : refuse(document, reason, pointer, text);
+}
+
+/* A path through a number or a text does not wait for a missing part: the item has another form than the patch expects. */
+static enum rf_reason reason_of(struct place place)
+{
+    return place.is_ambiguous || place.is_blocked ? RF_REASON_DATA : RF_REASON_MISSING;
 }
 
 /* ---- Places ---- */
@@ -101,7 +115,7 @@ static struct place find(struct document *document, const struct pointer *pointe
     struct place place = {.link = &document->root, .value = document->root};
     for (uint32_t i = 0; i < pointer->n_tokens && !place.is_ambiguous; i++) {
         if (place.value == NULL || !is_container(place.value)) {
-            return (struct place){0};
+            return (struct place){.is_blocked = place.value != NULL};
         }
         place = (struct place){.parent = place.value, .name = pointer->tokens[i]};
         (place.parent->type == RF_JSON_OBJECT ? find_member : find_element)(&document->forest,
@@ -133,7 +147,7 @@ static int32_t add(struct document *document, const struct pointer *path, struct
 {
     if (place.link == NULL) {
         return refuse_missing(
-            document, path,
+            document, reason_of(place), path,
             " has no place: its object or array is missing, or the array is shorter");
     }
     if (place.parent != NULL && place.parent->type == RF_JSON_ARRAY) {
@@ -147,16 +161,17 @@ static int32_t increase(struct document *document, const struct operation *opera
                         struct place place)
 {
     int64_t number = 0;
-    if (place.value != NULL && !integer_of(place.value, &number)) {
-        return refuse(document, &operation->path, " is not a whole number of 64 bits");
+    if (place.value != NULL && !tree_integer(place.value, &number)) {
+        return refuse(document, RF_REASON_DATA, &operation->path,
+                      " is not a whole number of 64 bits");
     }
     if (__builtin_add_overflow(number, operation->amount, &number)) {
-        return refuse(document, &operation->path, " would not fit into 64 bits");
+        return refuse(document, RF_REASON_DATA, &operation->path, " would not fit into 64 bits");
     }
     if (place.link != NULL && (number < operation->min || number > operation->max)) {
         struct rf_conflict_out message = about(document, &operation->path, " would be ");
         rf_put_number(&message, number);
-        return RF_REFUSED;
+        return rf_refuse_for(document->error, RF_REASON_BOUND);
     }
     struct rf_conflict_out digits = {.buffer = tree_alloc(&document->forest, 24), .capacity = 24};
     struct node           *sum = tree_node(&document->forest);
@@ -176,7 +191,7 @@ static int32_t fetch(struct document *document, const struct operation *operatio
 {
     struct place from = find(document, &operation->from);
     if (from.value == NULL || from.is_ambiguous) {
-        return refuse_missing(document, &operation->from,
+        return refuse_missing(document, reason_of(from), &operation->from,
                               from.is_ambiguous ? " names several members" : " does not exist");
     }
     if (operation->verb == MOVE) {
@@ -187,7 +202,7 @@ static int32_t fetch(struct document *document, const struct operation *operatio
     *ret_value = tree_copy(&document->forest, from.value, &document->room);
     return *ret_value != NULL
                ? RF_OK
-               : refuse(document, &operation->from,
+               : refuse(document, RF_REASON_DATA, &operation->from,
                         " is too large to copy: a value has at most 128 KiB and 64 levels");
 }
 
@@ -202,10 +217,11 @@ static int32_t perform(struct document *document, const struct operation *operat
     }
     struct place place = find(document, path);
     if (place.is_ambiguous) {
-        return refuse(document, path, " names several members");
+        return refuse(document, RF_REASON_DATA, path, " names several members");
     }
     if (place.value == NULL && (verb == REMOVE || verb == REPLACE || verb == TEST)) {
-        return refuse_missing(document, path, " does not exist");
+        return refuse_missing(document, verb == TEST ? RF_REASON_TEST : reason_of(place), path,
+                              " does not exist");
     }
     switch (verb) {
     case REMOVE:
@@ -217,13 +233,13 @@ static int32_t perform(struct document *document, const struct operation *operat
     case TEST:
         return tree_equal(&document->forest, value, place.value)
                    ? RF_OK
-                   : refuse(document, path, " is not what the test expects");
+                   : refuse(document, RF_REASON_TEST, path, " is not what the test expects");
     case INCR:
         return increase(document, operation, place);
     case INIT:
         return place.value != NULL ? RF_OK : add(document, path, place, value);
     case ABSENT:
-        return place.value == NULL ? RF_OK : refuse(document, path, " exists");
+        return place.value == NULL ? RF_OK : refuse(document, RF_REASON_TEST, path, " exists");
     case ADD:
     case MOVE:
     case COPY:
@@ -233,14 +249,78 @@ static int32_t perform(struct document *document, const struct operation *operat
     return add(document, path, place, value);
 }
 
+/* ---- Merge patches (RFC 7396) ---- */
+
+/* What merging makes of a value that meets no object. It needs no search, so a new object may be large.
+ * NOLINTNEXTLINE(misc-no-recursion): the reader limits the nesting. */
+static void drop_nulls(struct node *value)
+{
+    for (struct node **link = &value->first; value->type == RF_JSON_OBJECT && *link != NULL;) {
+        if ((*link)->type == RF_JSON_NULL) {
+            *link = (*link)->next;
+        } else {
+            drop_nulls(*link);
+            link = &(*link)->next;
+        }
+    }
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): the reader limits the nesting. */
+static int32_t merge_into(struct document *document, struct place place, struct node *patch)
+{
+    if (patch->type != RF_JSON_OBJECT || place.value == NULL ||
+        place.value->type != RF_JSON_OBJECT) {
+        drop_nulls(patch);
+        set(document, place, patch);
+        return RF_OK;
+    }
+    int32_t rc = RF_OK;
+    for (struct node *member = patch->first, *next = NULL; rc == RF_OK && member != NULL;
+         member = next) {
+        struct place inner = {.parent = place.value, .name = name_of(member)};
+        next = member->next; /* it may move into the item */
+        find_member(&document->forest, &inner);
+        if (inner.is_ambiguous) {
+            rc = refuse(document, RF_REASON_DATA, &(struct pointer){.text = inner.name},
+                        " names several members");
+        } else if (member->type != RF_JSON_NULL) {
+            rc = merge_into(document, inner, member);
+        } else if (inner.value != NULL) {
+            take_out(document, inner);
+        }
+    }
+    return rc;
+}
+
+/* An array replaces the whole value, so a JSON Patch with the wrong media type would destroy the item. */
+static int32_t read_merge(struct document *document, struct rf_bytes text, struct node **ret_patch)
+{
+    struct rf_json json = tree_reader(text);
+    struct node   *patch = tree_parse(&document->forest, &json);
+    if (patch == NULL) {
+        return rf_json_refuse(&json, document->error,
+                              "a merge patch is JSON, such as {\"state\":\"sent\"}");
+    }
+    if (patch->type == RF_JSON_ARRAY && patch->first != NULL &&
+        is_operation(&document->forest, patch->first)) {
+        return rf_fail(
+            document->error, RF_BAD_VALUE,
+            "as a merge patch, this list of operations would replace the value; send it as application/json-patch+json");
+    }
+    *ret_patch = patch;
+    return RF_OK;
+}
+
+/* ---- The item ---- */
+
 static int32_t read_item(struct document *document, struct rf_bytes value)
 {
-    struct rf_json json = rf_json_begin(value);
+    struct rf_json json = tree_reader(value);
     document->root = tree_parse(&document->forest, &json);
     if (document->root == NULL) {
         rf_json_refuse(&json, document->error, "the item's value is not JSON");
     }
-    return document->root == NULL ? (int32_t)RF_REFUSED : RF_OK;
+    return document->root == NULL ? rf_refuse_for(document->error, RF_REASON_DATA) : RF_OK;
 }
 
 int32_t patch_item(const struct rf_conflict_in *in, struct rf_conflict_out *out)
@@ -249,9 +329,16 @@ int32_t patch_item(const struct rf_conflict_in *in, struct rf_conflict_out *out)
     struct document   document = {.forest = {.arena = in->arena, .steps_left = STEPS_MAX},
                                   .room = RF_UPDATE_MAX,
                                   .error = &out->error};
-    int32_t           rc = operations_read(&document.forest, in->sent, &operations, &out->error);
+    struct node      *to_merge = NULL;
+    operations.n = 0;
+    int32_t rc = (in->flags & RF_MERGE_PATCH) != 0
+                     ? read_merge(&document, in->sent, &to_merge)
+                     : operations_read(&document.forest, in->sent, &operations, &out->error);
     if (rc == RF_OK && in->n_values != 0) {
         rc = read_item(&document, rf_value(in, 0)->bytes);
+    }
+    if (rc == RF_OK && to_merge != NULL) {
+        rc = merge_into(&document, find(&document, &(struct pointer){0}), to_merge);
     }
     for (uint32_t i = 0; rc == RF_OK && document.forest.steps_left >= 0 && i < operations.n; i++) {
         rc = perform(&document, &operations.list[i]);
@@ -267,5 +354,5 @@ int32_t patch_item(const struct rf_conflict_in *in, struct rf_conflict_out *out)
     out->removes = document.root == NULL;
     return out->removes || tree_put(document.root, out)
                ? RF_OK
-               : rf_fail(&out->error, RF_REFUSED, "the value would have more than 64 levels");
+               : refuse_item(&document, RF_REASON_DATA, "the value would have more than 64 levels");
 }

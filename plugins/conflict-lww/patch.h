@@ -1,4 +1,4 @@
-/* Applies a JSON Patch to an item: all of it, or nothing. */
+/* Applies a JSON Patch or a merge patch to an item: all of it, or nothing. */
 #ifndef CONFLICT_LWW_PATCH_H
 #define CONFLICT_LWW_PATCH_H
 

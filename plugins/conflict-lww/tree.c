@@ -29,6 +29,16 @@ struct node *tree_node(struct forest *forest)
 
 /* ---- Reading ---- */
 
+struct rf_json tree_reader(struct rf_bytes text)
+{
+    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) {
+        text = (struct rf_bytes){text.data + 3, text.size - 3};
+    }
+    struct rf_json json = rf_json_begin(text);
+    json.takes_halves = true;
+    return json;
+}
+
 static struct rf_bytes decode(struct forest *forest, struct rf_json_quoted string)
 {
     return string.size == string.raw.size ? string.raw
@@ -37,7 +47,7 @@ static struct rf_bytes decode(struct forest *forest, struct rf_json_quoted strin
 
 struct rf_bytes tree_content(struct forest *forest, const struct node *string)
 {
-    struct rf_json        json = rf_json_begin(text_of(string));
+    struct rf_json        json = tree_reader(text_of(string));
     struct rf_json_quoted quoted = {{string->text, 0}, 0};
     rf_json_read_string(&json, &quoted);
     return decode(forest, quoted);
@@ -139,5 +149,6 @@ static bool put_node(struct rf_json_writer *writer, const struct node *node, uin
 bool tree_put(const struct node *node, struct rf_conflict_out *out)
 {
     struct rf_json_writer writer = rf_json_write_to(out);
+    writer.keeps_halves = true;
     return put_node(&writer, node, 0);
 }

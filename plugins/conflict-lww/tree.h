@@ -56,6 +56,8 @@ static inline bool spend(struct forest *forest, uint64_t steps)
 /* Zeroed memory. The limits of a patch keep it far below the size of the arena, so a lack of it is a failure of the plugin. */
 void        *tree_alloc(struct forest *forest, uint64_t size);
 struct node *tree_node(struct forest *forest);
+/* A reader that takes what programs write: a byte order mark, and half an emoji, which JavaScript leaves when it cuts a text. */
+struct rf_json tree_reader(struct rf_bytes text);
 /* Reads a whole text. NULL: it is no JSON, and `json` says why. */
 struct node *tree_parse(struct forest *forest, struct rf_json *json);
 /* A string without its quotes and escapes. */
@@ -66,5 +68,7 @@ struct node *tree_copy(struct forest *forest, const struct node *node, int64_t *
 bool tree_put(const struct node *node, struct rf_conflict_out *out);
 /* equal.c: equality as RFC 6902, 4.6 defines it. Also false when the steps are used up. */
 bool tree_equal(struct forest *forest, const struct node *a, const struct node *b);
+/* equal.c: the whole number of 64 bits that the value equals, as 5.0 and 5e0 equal 5. False: there is none. */
+bool tree_integer(const struct node *node, int64_t *ret_number);
 
 #endif

@@ -252,3 +252,43 @@ def test_over_http2(four):
                       base_url=f"{node.url}/api/v1/tables/default/items", timeout=60) as client:
         answers = [client.patch("/http2", json=[COUNT]), client.patch("/http2?ttl=60"), client.patch("/http2", json=[{**COUNT, "max": 1}])]
     assert [(one.http_version, one.status_code) for one in answers] == [("HTTP/2", 200), ("HTTP/2", 204), ("HTTP/2", 409)] and answers[0].text == "1"
+
+
+@pytest.mark.slow
+def test_a_refusal_has_a_reason(four):
+    """A retry through another node gets the same."""
+    test = {"op": "test", "path": "/stock", "value": 1}
+    for i, (value, operation, reason) in enumerate([
+            ('{"stock":0.0}', SALE, "bound"), ('{"stock":0}', test, "test"), ("{}", test, "test"), ("1", {"op": "absent", "path": ""}, "test"),
+            (None, SALE, "missing"), ("{}", {"op": "remove", "path": "/a"}, "missing"),
+            ('{"stock":"5"}', SALE, "data"), ("five", SALE, "data"), ("5", SALE, "data"), (str(2 ** 63 - 1), COUNT, "data")]):
+        assert value is None or four.nodes[0].put(f"reason{i}", value).ok
+        for node in four.nodes[:2]:
+            refusal = patch(node, f"reason{i}", operation, headers={"Idempotency-Key": f"reason{i}"})
+            assert problem(refusal) == (409, "RF-UPDATE-REFUSED", "not_applied") and refusal.json()["reason"] == reason
+
+
+@pytest.mark.slow
+def test_incr_takes_what_programs_write(four):
+    node = four.nodes[0]
+    assert node.put("cut", r'{"teaser":"Mug \ud83d","stock":5.0}').ok
+    assert four.ask(node, "incr", "cut", "--path", "/stock").strip() == "6"
+    assert node.value("cut", consistency="strong") == rb'{"teaser":"Mug \ud83d","stock":6}'
+
+
+@pytest.mark.slow
+@pytest.mark.bad_input
+def test_merge_patch(four):
+    """Most cases are from the appendix of RFC 7396."""
+    node, media = four.nodes[0], {"Content-Type": "Application/Merge-Patch+JSON; charset=utf-8"}
+    wide = json.dumps(dict.fromkeys(range(3000), 1))
+    for value, sent, result in [
+            (None, '{"a":{"bb":{"ccc":null}}}', '{"a":{"bb":{}}}'), ('{"a":"b","b":"c"}', '{"a":null,"c":1.50}', '{"b":"c","c":1.50}'),
+            ('{"a":{"b":"c"}}', '{"a":{"b":"d","c":null}}', '{"a":{"b":"d"}}'), ('{"a":[{"b":"c"}]}', '{"a":[{"b":null}]}', '{"a":[{"b":null}]}'),
+            ('{"a":"b"}', '["c"]', '["c"]'), ('{"a":"foo"}', "null", "null"), ('{"e":null}', '{"a":1}', '{"e":null,"a":1}'),
+            ("[1,2]", '{"a":"b","c":null}', '{"a":"b"}'), ('{"a":1}', "{}", '{"a":1}'),
+            ("text", "{}", 409), ('{"a":1,"a":2}', '{"a":3}', 409), ("{}", "{", 422), ("{}", json.dumps([SALE]), 422), (wide, wide, 422)]:
+        assert value is None or node.put("merged", value).ok
+        answer = patch(node, "merged", data=sent, headers=media)
+        assert (answer.text if answer.ok else answer.status_code) == result
+    assert "merge-patch" in patch(node, "merged", data="{}", headers={"Content-Type": "application/json"}).json()["detail"]

@@ -118,3 +118,16 @@ def test_nothing_is_oversold(tmp_path):
             {product: {"name": product.title(), "stock": count, "holds": {}} for product, count in left.items()}
         with indexing(cluster, tmp_path / "index.db"):
             until(lambda: indexed(tmp_path / "index.db") == left, "the index equals the table")
+
+
+def test_a_product_that_needs_mending_is_not_sold_out():
+    with Cluster(3) as cluster, ringfort.Client(**options(cluster)) as store:
+        shop = runpy.run_path(str(SHOP / "shop.py"))["Shop"](store)
+        shop.create_tables()
+        shop.put_in_cart("ann", "mug", 1)
+        for item in ({"stock": "5", "holds": {}}, {"stock": 5}):
+            store.put_json("mug", item, table="products")
+            with pytest.raises(ringfort.Refused):
+                shop.checkout("ann", "1")
+        store.put("mug", r'{"stock":5.0,"holds":{},"teaser":"Mug \ud83d"}', table="products")
+        assert shop.checkout("ann", "1") == "placed" and shop.read("products", "mug")["stock"] == 4

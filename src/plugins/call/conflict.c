@@ -67,13 +67,14 @@ bool rf_conflict_has_update(const struct rf_plugin_use *use)
 }
 
 enum rf_store_status rf_conflict_patch(struct rf_plugin_use *use, const struct rf_row *sent,
-                                       const struct rf_set_value *present, uint64_t now_ms,
-                                       struct rf_conflict_reply *ret_reply)
+                                       bool is_merge_patch, const struct rf_set_value *present,
+                                       uint64_t now_ms, struct rf_conflict_reply *ret_reply)
 {
     struct rf_value       value = present != NULL ? value_of(present) : (struct rf_value){0};
     struct rf_conflict_in in = input_of(use, sent->key, &value, present != NULL, RF_SEES_ALL);
     in.sent = (struct rf_bytes){sent->value.data, sent->value.size};
     in.now_ms = now_ms;
+    in.flags |= is_merge_patch ? RF_MERGE_PATCH : 0;
     return rf_conflict_ask(use, RF_OP_UPDATE, &in, ret_reply);
 }
 

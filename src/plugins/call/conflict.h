@@ -28,8 +28,8 @@ bool rf_conflict_has_update(const struct rf_plugin_use *use);
 /* Asks what a PATCH makes of an item. Results as of rf_conflict_ask.
  * @param sent the key, and the client's body as the value. @param present NULL: there is no item */
 enum rf_store_status rf_conflict_patch(struct rf_plugin_use *use, const struct rf_row *sent,
-                                       const struct rf_set_value *present, uint64_t now_ms,
-                                       struct rf_conflict_reply *ret_reply);
+                                       bool is_merge_patch, const struct rf_set_value *present,
+                                       uint64_t now_ms, struct rf_conflict_reply *ret_reply);
 
 /* One of the values that a reader gets. */
 struct rf_shown {

@@ -29,6 +29,8 @@ static enum rf_store_status take_refusal(const struct question *question, int32_
                                          struct rf_error *error, struct rf_conflict_reply *reply)
 {
     bool writes = question->operation == RF_OP_CHANGE || (question->in->flags & RF_WRITING) != 0;
+    const char *last = &error->text[sizeof(error->text) - 1]; /* see rf_refuse_for */
+    reply->reason = last[-1] == 0 ? (uint8_t)*last : 0;
     error->text[sizeof(error->text) - 1] = 0;
     if (rc == RF_TOO_MANY && writes) {
         return RF_STORE_TOO_MANY;

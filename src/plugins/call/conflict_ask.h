@@ -12,6 +12,7 @@ struct rf_conflict_reply {
     uint32_t        n_kept;
     struct rf_blob *value;      /* NULL: `keeps` counts. After BAD_VALUE: the plugin's text */
     bool            is_refused; /* BAD_VALUE was RF_REFUSED */
+    uint8_t         reason;     /* of that: enum rf_reason, unchecked; 0: none */
     bool     removes; /* of `update`, whose `value` is NULL also when the item stays as it is */
     uint64_t ttl_s;
 };

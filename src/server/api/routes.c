@@ -167,7 +167,7 @@ static const struct rf_route list[] = {
     {RF_HTTP_PATCH, ITEM_PATH, RF_RIGHT_ITEMS, RF_CLASS_ITEM, NULL, rf_api_item_put,
      .id = "patchItem", .summary = "Update an item atomically",
      .text =
-         "The body is a JSON Patch (RFC 6902), which may also have `incr`, `init` and `absent`; or what the `update` of the table's "
+         "The body is a JSON Patch (RFC 6902), which may also have `incr`, `init` and `absent`; a merge patch (RFC 7396) with `application/merge-patch+json`; or what the `update` of the table's "
          "own plugin takes. Without a body, only the expiry changes. The answer has the bytes of the new value, and no version. "
          "It is 204 when there is no value to return.",
      .query = "key! key_b64 table ttl:update new_ttl return",

@@ -313,7 +313,9 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
         add_key(exchange, &op->client, extras);
     }
     if (item->update || (exchange->precondition != NULL && op->client.versioning == RF_BY_KEY)) {
-        return rf_api_make_patch(op, item);
+        struct rf_slice type = rf_http_header(op->exchange->request, "content-type");
+        return rf_api_make_patch(
+            op, item, type.data != NULL && is_media(type, "application/merge-patch+json"));
     }
     return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
            (item->wait_ms == 0 || rf_api_make_watch(op, item));

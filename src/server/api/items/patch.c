@@ -22,15 +22,14 @@ struct call {
     struct rf_precondition *precondition;
     uint64_t                ttl_s, new_ttl_s, max_value_bytes;
     enum rf_item_return     returns;
-    bool                    may_remove;
+    bool                    may_remove, is_merge_patch;
 };
 
 /* ---- On the item's thread ---- */
 
-/* Returns that the item has not changed. @param reason NULL: none. For an unmet condition it is the tag of the item, if there is one */
-static bool refuse(struct call *call, enum rf_rc rc, const char *reason)
+/* Returns that the item has not changed. @param blob is dropped; NULL: none */
+static bool refuse_with(struct call *call, enum rf_rc rc, struct rf_blob *blob)
 {
-    struct rf_blob      *blob = reason == NULL ? NULL : rf_blob_copy(rf_slice_str(reason));
     struct rf_completion refusal = {.rc = rc, .has_value = blob != NULL};
     if (blob != NULL) {
         refusal.value = rf_slice(blob->data, blob->size);
@@ -38,6 +37,24 @@ static bool refuse(struct call *call, enum rf_rc rc, const char *reason)
     rf_patch_answer(&call->queued.patch, refusal, blob);
     rf_blob_drop(blob);
     return false;
+}
+
+/* @param reason NULL: none. For an unmet condition it is the tag of the item, if there is one */
+static bool refuse(struct call *call, enum rf_rc rc, const char *reason)
+{
+    return refuse_with(call, rc, reason == NULL ? NULL : rf_blob_copy(rf_slice_str(reason)));
+}
+
+/* The plugin's enum rf_reason follows its text and a NUL. So it is remembered for a retry, and a node of 0.3 shows only the text. */
+static bool pass_refusal(struct call *call, const struct rf_conflict_reply *reply)
+{
+    uint8_t bytes[REASON_MAX] = {0};
+    size_t  size = reply->value->size;
+    rf_assert(size + 2 <= sizeof(bytes));
+    memcpy(bytes, reply->value->data, size);
+    bytes[size + 1] = reply->reason;
+    return refuse_with(call, reply->is_refused ? RF_UPDATE_REFUSED : RF_VALUE_REFUSED,
+                       rf_blob_copy(rf_slice(bytes, size + 2)));
 }
 
 static void keep_value(struct rf_patch *patch, const struct rf_folded *item)
@@ -97,13 +114,10 @@ static bool ask_plugin(struct call *call, const struct rf_folded *item,
                       "the item has more than 128 KiB; read it, and write it with If-Match");
     }
     enum rf_store_status status =
-        rf_conflict_patch(call->conflict, &call->queued.patch.request.row,
+        rf_conflict_patch(call->conflict, &call->queued.patch.request.row, call->is_merge_patch,
                           item->exists ? &present : NULL, item->now_ms, reply);
     if (status == RF_STORE_BAD_VALUE) {
-        char reason[REASON_MAX + 1];
-        snprintf(reason, sizeof(reason), "%.*s", (int)reply->value->size,
-                 (const char *)reply->value->data);
-        return refuse(call, reply->is_refused ? RF_UPDATE_REFUSED : RF_VALUE_REFUSED, reason);
+        return pass_refusal(call, reply);
     }
     if (status != RF_STORE_FOUND) {
         return refuse(call, rf_conflict_rc(status), NULL);
@@ -179,6 +193,22 @@ static bool apply(struct rf_patch *patch, struct rf_folded *item)
 
 /* ---- On the request's thread ---- */
 
+/* The further members of the error; NULL: none. */
+static const char *members_of(const struct rf_completion *refusal)
+{
+    static const char *const reasons[] = {
+        [RF_REASON_BOUND] = RF_NOT_APPLIED ",\"reason\":\"bound\"",
+        [RF_REASON_TEST] = RF_NOT_APPLIED ",\"reason\":\"test\"",
+        [RF_REASON_MISSING] = RF_NOT_APPLIED ",\"reason\":\"missing\"",
+        [RF_REASON_DATA] = RF_NOT_APPLIED ",\"reason\":\"data\""};
+    struct rf_slice text = refusal->value;
+    if (refusal->rc == RF_UPDATE_REFUSED && refusal->has_value && text.size >= 2 &&
+        text.data[text.size - 2] == 0 && text.data[text.size - 1] <= RF_REASON_DATA) {
+        return reasons[text.data[text.size - 1]];
+    }
+    return refusal->rc == RF_ANSWER_FORGOTTEN ? "\"write_outcome\":\"applied\"" : NULL;
+}
+
 static void answer_refusal(struct rf_item_op *op, const struct rf_completion *refusal)
 {
     char reason[REASON_MAX + 1] = "";
@@ -189,9 +219,7 @@ static void answer_refusal(struct rf_item_op *op, const struct rf_completion *re
     if (refusal->rc == RF_PRECONDITION_FAILED && (reason[0] != 0 || !refusal->has_value)) {
         rf_api_item_unmet(op, reason);
     } else {
-        rf_api_item_problem(op, refusal->rc, reason[0] == 0 ? NULL : reason,
-                            refusal->rc == RF_ANSWER_FORGOTTEN ? "\"write_outcome\":\"applied\""
-                                                               : NULL);
+        rf_api_item_problem(op, refusal->rc, reason[0] == 0 ? NULL : reason, members_of(refusal));
     }
 }
 
@@ -275,7 +303,8 @@ static uint64_t hash_options(const struct call *call)
     return rf_hash64(rf_slice(options, sizeof(options)), rf_precondition_hash(call->precondition));
 }
 
-bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item)
+bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item,
+                       bool is_merge_patch)
 {
     struct rf_exchange *exchange = op->exchange;
     struct call        *call = RF_NEW(struct call);
@@ -291,6 +320,7 @@ bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item
                          .apply = item->update ? apply : meets_condition},
         .conflict = rf_plugin_use_take(op->conflict),
         .op = op,
+        .is_merge_patch = is_merge_patch,
         .precondition = exchange->precondition,
         .ttl_s = item->ttl_s,
         .new_ttl_s = item->new_ttl_s,
