@@ -193,7 +193,7 @@ rf_plugin(storage-memory)
 target_link_libraries(storage-memory PRIVATE Threads::Threads)
 
 rf_room(cli rf_base rf_format rf_config rf_ring rf_storage rf_plugins_load rf_hooks rf_io rf_http
-    PkgConfig::OPENSSL PkgConfig::JANSSON PkgConfig::CURL PkgConfig::EXPAT PkgConfig::ZSTD Threads::Threads m)
+    PkgConfig::OPENSSL PkgConfig::JANSSON PkgConfig::CURL PkgConfig::EXPAT PkgConfig::ISAL PkgConfig::ZSTD Threads::Threads m)
 add_executable(ringfort src/cli/main.c)
 target_link_libraries(ringfort PRIVATE rf_cli)
 

@@ -108,8 +108,8 @@ def test_a_copy_in_another_cluster(site, tmp_path):
                     finally:
                         feed.send_signal(signal.SIGINT)
             assert feed.returncode == copy.returncode == 0
-        assert "stay in the copy" in run(other, "import", "--save-cursor", cursor, stdin='{"listing":"begin"}').stderr
-        assert "warning" not in run(other, "import", stdin='{"listing":"begin"}\n{"key":"c","value":"","expires_at":1000000000000}\n').stderr
+        assert "stay in the copy" in run(other, "import", "--save-cursor", cursor, stdin='{"listing":"begin"}', code=1).stderr
+        assert "warning" not in run(other, "import", stdin='{"listing":"begin"}\n{"key":"c","value":"","expires_at":1000000000000}\n{"listing":"end"}').stderr
         assert exported(other, "default") == {}, "what has expired on its way has replaced the value before"
         run(other, "import", "--save-cursor", cursor, stdin='{"key":"","value":""}\n{"cursor":"next"}\n', code=1)
         assert cursor.read_text() != "next\n"

@@ -137,6 +137,7 @@ static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from,
     target->size = from;
     if (code == RF_EXIT_OK) {
         *ret_root = rf_cli_parse(&transfer->client.result);
+        rf_transfer_warn(transfer, json_string_value(json_object_get(*ret_root, "warning")));
     }
     return code;
 }

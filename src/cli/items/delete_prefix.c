@@ -4,16 +4,19 @@
 #include <unistd.h>
 
 #include "cli/command/request.h"
-#include "cli/items/transfer.h"
+#include "cli/items/plain.h"
 #include "cli/term/output.h"
 
 #define BATCH_OPS 1000u /* the most that a node takes, and that a page has */
 
 struct deletion {
-    struct rf_transfer transfer;
-    const char        *table;
-    long               w;
-    size_t             at_once; /* operations in a batch; fewer when a node refuses so many bytes */
+    struct rf_transfer *transfer;
+    rf_keeps_fn        *keeps; /* NULL: none is kept */
+    void               *context;
+    uint64_t            n_deleted;
+    const char         *table;
+    long                w;
+    size_t at_once; /* operations in a batch; fewer when a node refuses so many bytes */
 };
 
 /* The batch for the first of the items. The caller frees it. NULL: no memory. */
@@ -39,7 +42,7 @@ static char *make_batch(const struct deletion *deletion, json_t *items, size_t n
 static int take_results(struct deletion *deletion, json_t *items, size_t n,
                         struct rf_retries *retries)
 {
-    struct rf_transfer *transfer = &deletion->transfer;
+    struct rf_transfer *transfer = deletion->transfer;
     json_t             *answer = rf_cli_parse(&transfer->client.result);
     json_t             *results = json_object_get(answer, "results"), *problem = NULL;
     bool                is_limited = true, is_final = json_array_size(results) != n;
@@ -47,7 +50,7 @@ static int take_results(struct deletion *deletion, json_t *items, size_t n,
         json_t *result = json_array_get(results, i);
         if (rf_cli_integer(result, "status") == 200) {
             json_array_remove(items, i);
-            transfer->items++;
+            deletion->n_deleted++;
             *retries = (struct rf_retries){0};
         } else if (!is_final) {
             problem = json_object_get(result, "body");
@@ -66,11 +69,32 @@ static int take_results(struct deletion *deletion, json_t *items, size_t n,
     return fails ? RF_EXIT_FAILED : RF_EXIT_OK;
 }
 
+/* Takes the items that are kept off the list. False: a message was printed. */
+static bool spare_items(const struct deletion *deletion, json_t *items)
+{
+    struct rf_buf bytes = {0};
+    bool          good = true;
+    for (size_t i = json_array_size(items); good && i-- > 0;) {
+        json_t *item = json_array_get(items, i), *key = json_object_get(item, "key");
+        rf_buf_set(&bytes, rf_slice(json_string_value(key), json_string_length(key)));
+        good = key != NULL ? !bytes.failed
+                           : rf_plain_base64(rf_slice_str(rf_cli_text(item, "key_b64")), &bytes);
+        if (!good) {
+            rf_notice("a key of the listing cannot be read");
+        } else if (deletion->keeps(deletion->context, rf_buf_slice(&bytes))) {
+            json_array_remove(items, i);
+        }
+    }
+    rf_buf_fini(&bytes);
+    return good;
+}
+
 static int delete_items(struct deletion *deletion, json_t *items)
 {
-    struct rf_transfer *transfer = &deletion->transfer;
+    struct rf_transfer *transfer = deletion->transfer;
     struct rf_retries   retries = {0};
-    int                 code = RF_EXIT_OK;
+    int                 code =
+        deletion->keeps == NULL || spare_items(deletion, items) ? RF_EXIT_OK : RF_EXIT_FAILED;
     while (code == RF_EXIT_OK && json_array_size(items) != 0) {
         size_t n =
             json_array_size(items) < deletion->at_once ? json_array_size(items) : deletion->at_once;
@@ -87,7 +111,8 @@ static int delete_items(struct deletion *deletion, json_t *items)
                        : rf_cli_problem(transfer->cli, &transfer->client.result);
         }
         char count[48];
-        snprintf(count, sizeof(count), "%llu items deleted", (unsigned long long)transfer->items);
+        snprintf(count, sizeof(count), "%llu items deleted",
+                 (unsigned long long)deletion->n_deleted);
         (void)rf_output_status(count);
     }
     return code;
@@ -95,14 +120,15 @@ static int delete_items(struct deletion *deletion, json_t *items)
 
 static int delete_pages(struct deletion *deletion, const char *prefix)
 {
-    struct rf_transfer *transfer = &deletion->transfer;
+    struct rf_transfer *transfer = deletion->transfer;
     struct rf_buf       target = {0};
     json_t             *page = NULL;
     int                 code = RF_EXIT_OK;
     do {
         rf_buf_clear(&target);
         rf_target_add(&target, "/api/v1/tables/", deletion->table);
-        rf_target_add(&target, "/items?limit=1000&prefix=", prefix);
+        rf_buf_append_str(&target, "/items?limit=1000");
+        rf_target_add(&target, "&prefix=", prefix[0] == 0 ? NULL : prefix);
         rf_target_add(&target, "&cursor=", json_string_value(json_object_get(page, "cursor")));
         rf_buf_append(&target, "", 1);
         json_decref(page);
@@ -115,6 +141,7 @@ static int delete_pages(struct deletion *deletion, const char *prefix)
         }
         if (code == RF_EXIT_OK) {
             page = rf_cli_parse(&transfer->client.result);
+            rf_transfer_warn(transfer, json_string_value(json_object_get(page, "warning")));
             code = page == NULL ? RF_EXIT_FAILED
                                 : delete_items(deletion, json_object_get(page, "items"));
         }
@@ -124,10 +151,22 @@ static int delete_pages(struct deletion *deletion, const char *prefix)
     return code;
 }
 
+int rf_cli_sift(struct rf_transfer *transfer, const char *table, const char *prefix,
+                rf_keeps_fn *keeps, void *context, uint64_t *n_deleted)
+{
+    struct deletion deletion = {transfer, keeps, context, .table = table, .at_once = BATCH_OPS};
+    int             code = delete_pages(&deletion, prefix);
+    *n_deleted += deletion.n_deleted;
+    return code;
+}
+
 int rf_cli_delete_prefix(struct rf_cli *cli, const char *table, const char *prefix, long w)
 {
-    struct deletion deletion = {
-        .table = table == NULL ? "default" : table, .w = w, .at_once = BATCH_OPS};
+    struct rf_transfer transfer;
+    struct deletion    deletion = {.transfer = &transfer,
+                                   .table = table == NULL ? "default" : table,
+                                   .w = w,
+                                   .at_once = BATCH_OPS};
     if (prefix[0] == 0) { /* also with --yes: it is what an unset variable leaves in a script */
         rf_notice("an empty prefix would delete all items; for that, use `ringfort table drop`");
         return RF_EXIT_USAGE;
@@ -142,14 +181,14 @@ int rf_cli_delete_prefix(struct rf_cli *cli, const char *table, const char *pref
                         deletion.table, prefix)) {
         return RF_EXIT_FAILED;
     }
-    int code = rf_transfer_init(&deletion.transfer, cli, true);
+    int code = rf_transfer_init(&transfer, cli, true);
     if (code != RF_EXIT_OK) {
         return code;
     }
-    deletion.transfer.interactive = true; /* the count below takes the place of its own */
+    transfer.interactive = true; /* the count below takes the place of its own */
     code = delete_pages(&deletion, prefix);
-    rf_transfer_fini(&deletion.transfer);
-    unsigned long long n = deletion.transfer.items;
+    rf_transfer_fini(&transfer);
+    unsigned long long n = deletion.n_deleted;
     if (code == RF_EXIT_OK) {
         printf(cli->json ? "{\"deleted\":%llu}\n"
                : n == 1  ? "deleted %llu item\n"

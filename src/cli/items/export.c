@@ -12,10 +12,10 @@
  * NDJSON, because then one that was cut short cannot look like the last one. */
 static int export_page(struct rf_transfer *transfer, bool readable, char **cursor)
 {
-    static const char *const names[] = {"items", "cursor"};
-    struct rf_slice          members[2] = {0};
+    static const char *const names[] = {"items", "cursor", "warning"};
+    struct rf_slice          members[3] = {0};
     struct rf_slice          item;
-    bool  good = rf_scan_members(rf_buf_slice(&transfer->client.result.body), names, 2, members);
+    bool  good = rf_scan_members(rf_buf_slice(&transfer->client.result.body), names, 3, members);
     char *next = good && members[1].size > 2
                      ? strndup((const char *)members[1].data + 1, members[1].size - 2)
                      : NULL;
@@ -24,6 +24,10 @@ static int export_page(struct rf_transfer *transfer, bool readable, char **curso
         free(next);
         return RF_EXIT_FAILED;
     }
+    json_t *warning =
+        json_loadb((const char *)members[2].data, members[2].size, JSON_DECODE_ANY, NULL);
+    rf_transfer_warn(transfer, json_string_value(warning));
+    json_decref(warning);
     for (struct rf_scan items = rf_scan_of(members[0]); rf_scan_element(&items, &item);) {
         transfer->bytes += rf_plain_print(item, readable);
         transfer->items++;

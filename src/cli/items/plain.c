@@ -1,21 +1,13 @@
 #include "cli/items/plain.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
+#include "cli/items/reader.h"
 #include "http/base64.h"
 #include "http/json.h"
-#include "plugins/call/abi.h"
-/* Jansson refuses large numbers, and would change others. This reader leaves all as they are written. */
-#include "ringfort/json.h"
 
 #define READABLE_NESTING                                                                           \
     12u /* rf_scan_value must get through a list of siblings with such values */
-
-static struct rf_json reader_of(struct rf_slice text)
-{
-    return rf_json_begin((struct rf_bytes){text.data, text.size});
-}
 
 bool rf_plain_pass(struct rf_scan *scan)
 {
@@ -24,7 +16,7 @@ bool rf_plain_pass(struct rf_scan *scan)
     if (scan->at == scan->end || *scan->at == '"') {
         return rf_scan_value(scan);
     }
-    struct rf_json json = reader_of(rf_slice(scan->at, (size_t)(scan->end - scan->at)));
+    struct rf_json json = rf_reader_of(rf_slice(scan->at, (size_t)(scan->end - scan->at)));
     bool           is_valid = rf_json_read_value(&json, &value);
     scan->at += is_valid ? value.size : 0;
     return is_valid;
@@ -32,8 +24,9 @@ bool rf_plain_pass(struct rf_scan *scan)
 
 const char *rf_plain_text(struct rf_slice string, struct rf_buf *content)
 {
-    struct rf_json        json = reader_of(string);
+    struct rf_json        json = rf_reader_of(string);
     struct rf_json_quoted quoted;
+    json.takes_halves = false; /* UTF-8 has none */
     if (!rf_json_read_string(&json, &quoted)) {
         return json.error;
     }
@@ -64,80 +57,51 @@ void rf_plain_append(struct rf_slice value, struct rf_buf *to)
     }
 }
 
-/* ---- Import ---- */
-
-/* A number becomes its digits. pandas writes whole numbers as 7.0 when their column has gaps. */
-static bool put_key(struct rf_buf *record, struct rf_bytes key)
+bool rf_plain_base64(struct rf_slice text, struct rf_buf *bytes)
 {
-    size_t size =
-        key.size > 2 && memcmp(key.data + key.size - 2, ".0", 2) == 0 ? key.size - 2 : key.size;
-    rf_buf_append_str(record, "{\"key\":");
-    if (key.data[0] == '"') {
-        rf_buf_append(record, key.data, key.size);
-        return true;
-    }
-    for (size_t at = key.data[0] == '-'; at < size; at++) {
-        if (key.data[at] < '0' || key.data[at] > '9') {
-            return false;
-        }
-    }
-    rf_json_string(record, rf_slice(key.data, size));
-    return true;
+    uint8_t *to = rf_buf_reserve(bytes, text.size + 1);
+    size_t   size = 0;
+    bool     good = to != NULL && rf_ok(rf_base64_read(text, to, &size));
+    bytes->size += good ? size : 0;
+    return good;
 }
 
-bool rf_plain_record(struct rf_slice document, const char *key_field, struct rf_buf *ret_record,
-                     char ret_why[RF_PLAIN_WHY])
-{
-    struct rf_json        json = reader_of(document);
-    struct rf_json_quoted name;
-    struct rf_bytes       key = {0};
-    uint32_t              n_keys = 0;
-    for (rf_json_read_object(&json); rf_json_next_member(&json, &name);) {
-        n_keys += rf_json_equals(name, key_field) && rf_json_read_value(&json, &key);
-    }
-    rf_buf_clear(ret_record);
-    if (!rf_json_end(&json)) {
-        snprintf(ret_why, RF_PLAIN_WHY, "it is not a JSON object: %s at its byte %llu", json.error,
-                 (unsigned long long)json.at + 1);
-        return false;
-    }
-    if (n_keys != 1 || !put_key(ret_record, key)) {
-        snprintf(ret_why, RF_PLAIN_WHY, "the member '%.60s' of --key-field %s", key_field,
-                 n_keys == 0  ? "is missing"
-                 : n_keys > 1 ? "occurs twice"
-                              : "must be a string or a whole number");
-        return false;
-    }
-    rf_buf_append_str(ret_record, ",\"value\":");
-    rf_buf_append_slice(ret_record, document);
-    rf_buf_append_str(ret_record, "}");
-    snprintf(ret_why, RF_PLAIN_WHY, "there is not enough memory");
-    return !ret_record->failed;
-}
+/* ---- Parts of a document ---- */
 
-/* The member or element with this name; empty: there is none. */
-static struct rf_slice child_of(struct rf_slice parent, const char *name)
+struct rf_slice rf_plain_member(struct rf_slice object, const char *name, bool *is_twice)
 {
-    struct rf_json        json = reader_of(parent);
-    struct rf_json_quoted member;
-    struct rf_bytes       value = {0};
-    struct rf_bytes       found = {0};
-    if (rf_json_peek(&json) == RF_JSON_ARRAY) {
-        uint64_t index = name[0] == '-' ? UINT64_MAX : strtoull(name, NULL, 10);
-        rf_json_read_array(&json);
-        for (uint64_t i = 0; i <= index && rf_json_next_element(&json); i++) {
-            found = rf_json_read_value(&json, &value) ? value : found;
-        }
-    } else {
-        for (rf_json_read_object(&json); rf_json_next_member(&json, &member);) {
-            found =
-                rf_json_read_value(&json, &value) && rf_json_equals(member, name) ? value : found;
+    struct rf_json        json = rf_reader_of(object);
+    struct rf_json_quoted member = {0};
+    struct rf_slice       found = rf_slice(NULL, 0);
+    for (rf_json_read_object(&json); rf_json_next_member(&json, &member);) {
+        if (rf_json_equals(member, name)) {
+            if (found.size != 0 && is_twice != NULL) {
+                *is_twice = true;
+            }
+            found = rf_reader_value(&json);
         }
     }
-    return rf_slice(found.data, found.size);
+    return found;
 }
 
-struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer)
+static struct rf_slice child_of(struct rf_slice parent, const char *name, bool *is_twice)
+{
+    struct rf_json  json = rf_reader_of(parent);
+    struct rf_slice found = rf_slice(NULL, 0);
+    uint64_t        index = 0;
+    if (!rf_json_read_array(&json)) {
+        return rf_plain_member(parent, name, is_twice);
+    }
+    bool is_index = rf_slice_number(rf_slice_str(name), &index);
+    for (uint64_t i = 0; rf_json_next_element(&json); i++) {
+        if (is_index ? i == index : strcmp(name, "-") == 0) {
+            found = rf_reader_value(&json);
+        }
+    }
+    return found;
+}
+
+struct rf_slice rf_plain_find(struct rf_slice document, const char *pointer, bool *is_twice)
 {
     struct rf_buf name = {0};
     while (*pointer == '/' && document.size != 0) {
@@ -147,12 +111,17 @@ struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer)
             rf_buf_append(&name, !is_escape ? pointer : *++pointer == '0' ? "~" : "/", 1);
         }
         rf_buf_append(&name, "", 1);
-        document = name.failed ? rf_slice(NULL, 0) : child_of(document, (const char *)name.data);
+        document =
+            name.failed ? rf_slice(NULL, 0) : child_of(document, (const char *)name.data, is_twice);
     }
     rf_buf_fini(&name);
-    struct rf_json json = reader_of(document);
-    return document.size != 0 && rf_json_peek(&json) == RF_JSON_NUMBER ? document
-                                                                       : rf_slice(NULL, 0);
+    return document;
+}
+
+struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer)
+{
+    struct rf_slice found = rf_plain_find(document, pointer, NULL);
+    return rf_reader_type(found) == RF_JSON_NUMBER ? found : rf_slice(NULL, 0);
 }
 
 /* ---- Export ---- */
@@ -160,10 +129,11 @@ struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer)
 /* As the member `value`, a string would be base64 and null no value. An import keeps no white space around a value, and no line ends. */
 static bool can_stand_as_json(struct rf_slice value)
 {
-    struct rf_json    json = reader_of(value);
+    struct rf_json    json = rf_reader_of(value);
     struct rf_bytes   whole = {0};
     enum rf_json_type type = rf_json_peek(&json);
     json.max_nesting = READABLE_NESTING;
+    json.takes_halves = false; /* other readers would refuse the whole line */
     return type != RF_JSON_STRING && type != RF_JSON_NULL && rf_json_read_value(&json, &whole) &&
            whole.size == value.size && !has_line_end(value);
 }

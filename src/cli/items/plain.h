@@ -5,18 +5,19 @@
 #include "base/buf.h"
 #include "http/scan.h"
 
-#define RF_PLAIN_WHY 320u
-
 /* As rf_scan_value, but what is no string is checked, and may nest 64 levels deep. */
 bool rf_plain_pass(struct rf_scan *scan);
 /* Appends the content of a JSON string. Returns NULL, or what is wrong with it. */
 const char *rf_plain_text(struct rf_slice string, struct rf_buf *content);
 /* Appends a checked JSON value: as it is, or without white space if it has several lines, whose ends depend on the editor. */
 void rf_plain_append(struct rf_slice value, struct rf_buf *to);
-/* Makes the record {"key":…,"value":…} of an object, whose member `key_field` is the key. False: it has no such key. */
-bool rf_plain_record(struct rf_slice document, const char *key_field, struct rf_buf *ret_record,
-                     char ret_why[RF_PLAIN_WHY]);
-/* The number to which a JSON Pointer leads, as it is written; "-" is an array's last element. Empty: there is none. */
+/* Appends the bytes of base64, as rf_base64_read takes it. False: it is none, or there is no memory. */
+bool rf_plain_base64(struct rf_slice text, struct rf_buf *bytes);
+/* The last member of this name, as it is written. Empty: there is none. @param is_twice is set if there are several; may be NULL */
+struct rf_slice rf_plain_member(struct rf_slice object, const char *name, bool *is_twice);
+/* The same for the value to which a JSON Pointer leads; "-" is an array's last element. */
+struct rf_slice rf_plain_find(struct rf_slice document, const char *pointer, bool *is_twice);
+/* That value, if it is a number. */
 struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer);
 /* Prints an item of a listing as a line, and returns its size.
  * @param readable values that are JSON or text are printed as such, so that an import stores the same bytes */

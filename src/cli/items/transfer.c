@@ -70,6 +70,14 @@ int rf_transfer_send(struct rf_transfer *transfer, const char *method, const cha
     return answered ? RF_EXIT_OK : rf_cli_no_answer(transfer->cli, &client->error);
 }
 
+void rf_transfer_warn(struct rf_transfer *transfer, const char *warning)
+{
+    if (warning != NULL && !transfer->has_warned) {
+        rf_notice("warning: %s", warning);
+        transfer->has_warned = true;
+    }
+}
+
 int rf_transfer_ask_ring(struct rf_transfer *transfer, const char *table)
 {
     struct rf_buf target = {0};

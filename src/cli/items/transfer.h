@@ -16,7 +16,7 @@ struct rf_transfer {
     int                   input;        /* the file that is read, for the progress bar; -1: none */
     uint64_t              items, bytes; /* counted by the command */
     const char           *idempotency_key; /* of the next requests, or NULL */
-    bool                  interactive;
+    bool                  interactive, has_warned;
     time_t                shown; /* when the progress was last printed */
 };
 
@@ -33,6 +33,8 @@ void rf_transfer_set_interactive(struct rf_transfer *transfer);
  * message was printed, or a signal has come. */
 int rf_transfer_send(struct rf_transfer *transfer, const char *method, const char *target,
                      struct rf_slice body);
+/* Prints the `warning` of a page, but only the first. @param warning NULL: it has none */
+void rf_transfer_warn(struct rf_transfer *transfer, const char *warning);
 /* Asks for the members and a table's settings; as rf_transfer_send. */
 int rf_transfer_ask_ring(struct rf_transfer *transfer, const char *table);
 

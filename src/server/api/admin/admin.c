@@ -360,6 +360,10 @@ void rf_api_ring(struct rf_exchange *exchange)
     if (table != NULL) {
         put_replicas(&body, view->ring, table);
         rf_api_put_source(&body, exchange->host->base.server, table->id);
+        if (table->conflict != NULL && strcmp(table->conflict->plugin, "conflict-crdt") == 0) {
+            /* The first choice of its first option. An import must not write a counter twice. */
+            rf_json_bool(&body, "has_counters", table->conflict->options[0] == 0);
+        }
         rf_api_put_key_groups(&body, &table->groups);
         rf_json_text(&body, "conflict_plugin",
                      table->conflict == NULL ? "" : table->conflict->plugin);

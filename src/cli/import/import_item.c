@@ -1,4 +1,4 @@
-#include "cli/items/import_item.h"
+#include "cli/import/import_item.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -27,11 +27,16 @@ enum {
     LISTING,
     CURSOR,
     TIME,
+    SOURCE,
+    IN_LISTING,
+    CAUGHT_UP,
+    WARNING,
     N_MEMBERS
 };
 static const char *const names[N_MEMBERS] = {
-    "value", "text",     "expires_at", "version", "timestamp", "key",    "key_b64", "ttl",
-    "table", "siblings", "context",    "deleted", "listing",   "cursor", "time"};
+    "value", "text",   "expires_at", "version",   "timestamp", "key",     "key_b64",
+    "ttl",   "table",  "siblings",   "context",   "deleted",   "listing", "cursor",
+    "time",  "source", "in_listing", "caught_up", "warning"};
 
 static bool refuse(char ret_why[RF_IMPORT_WHY], const char *why)
 {
@@ -197,10 +202,14 @@ static bool take_mark(const struct rf_slice *members, struct rf_import_item *ret
             return false;
         }
     }
-    *ret_item = (struct rf_import_item){.kind = is_string(members[CURSOR]) ? RF_IMPORT_CURSOR
-                                                                           : RF_IMPORT_LISTING,
-                                        .key = members[CURSOR]};
-    return is_string(members[CURSOR]) || is_string(members[LISTING]);
+    bool begins = rf_slice_is(members[LISTING], "\"begin\""),
+         ends = rf_slice_is(members[LISTING], "\"end\"");
+    *ret_item = (struct rf_import_item){.kind = begins ? RF_IMPORT_BEGIN
+                                                : ends ? RF_IMPORT_END
+                                                       : RF_IMPORT_CURSOR,
+                                        .key = members[CURSOR],
+                                        .source = members[SOURCE]};
+    return begins || ends || is_string(members[CURSOR]);
 }
 
 static bool take_content(const struct rf_slice *members, struct rf_buf *room,
@@ -235,10 +244,13 @@ bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
         return true;
     }
     int                   key = members[KEY].size != 0 ? KEY : KEY_B64;
-    struct rf_import_item item = {.key_name = names[key],
-                                  .key = members[key],
-                                  .table = members[TABLE],
-                                  .siblings = members[SIBLINGS]};
+    struct rf_import_item item = {
+        .key_name = names[key],
+        .key = members[key],
+        .table = members[TABLE],
+        .siblings = members[SIBLINGS],
+        .is_exported =
+            members[VERSION].size + members[TIMESTAMP].size + members[CONTEXT].size != 0};
     if (!is_string(item.key)) {
         return refuse(ret_why, item.key.size == 0
                                    ? "key is missing; --key-field names another member that has it"
@@ -255,6 +267,19 @@ bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
     }
     *ret_item = item;
     return true;
+}
+
+void rf_import_item_key(const struct rf_import_item *item, struct rf_buf *bytes)
+{
+    struct rf_buf base64 = {0};
+    bool          is_text = item->key_name == names[KEY];
+    rf_buf_clear(bytes);
+    if (rf_plain_text(item->key, is_text ? bytes : &base64) != NULL ||
+        (!is_text && !rf_plain_base64(rf_buf_slice(&base64), bytes))) {
+        rf_buf_append_slice(bytes, item->key);
+    }
+    bytes->failed = bytes->failed || base64.failed;
+    rf_buf_fini(&base64);
 }
 
 struct rf_import_value rf_import_item_sibling(struct rf_slice sibling, struct rf_buf *room)

@@ -1,10 +1,10 @@
 /* Cuts the input of `import` into records while it arrives, and gives each one as a JSON object. The beginning of the input tells its
  * format: lines of JSON, a JSON array, indented objects one after another (as jq prints them), or CSV with a header. Thread: owner.
  * Blocks: no. */
-#ifndef RF_CLI_ITEMS_RECORDS_H
-#define RF_CLI_ITEMS_RECORDS_H
+#ifndef RF_CLI_IMPORT_RECORDS_H
+#define RF_CLI_IMPORT_RECORDS_H
 
-#include "cli/items/csv.h"
+#include "cli/import/csv.h"
 
 #define RF_RECORD_MAX                                                                              \
     (256u << 20) /* bytes: a quote that is never closed must not take all memory */
@@ -17,23 +17,25 @@ enum rf_records_format {
     RF_RECORDS_CSV
 };
 
-/* Begins as all zero. The caller appends to `in`, and sets `ended` behind the last byte. */
+/* Begins as all zero, but for `csv.form`, and for `number`, which goes on from the file before. The caller appends to `in`, and sets `ended` behind the last byte. */
 struct rf_records {
     struct rf_buf          in;
     bool                   ended;
     enum rf_records_format format;
     uint64_t
         number; /* of the last record, from 1 on. In lines of JSON it is the line, so blank ones count */
-    uint64_t line; /* on which that record begins */
-    char     why[RF_CSV_WHY];
-    /* What follows is private. */
-    size_t        start, at; /* in `in`: the record, and how far its end was searched */
-    uint64_t      n_lines;   /* that end before `start` */
-    bool          after_cr;
-    uint32_t      depth;
-    bool          quoted, escaped;
-    bool          needs_comma, closed; /* of an array */
+    uint64_t      line; /* on which that record begins */
+    char          why[RF_CSV_WHY];
+    uint64_t      n_left_out, left_out_line; /* rows that are no record, and the first of them */
+    const char   *left_out_why;
     struct rf_csv csv;
+    /* What follows is private. */
+    size_t   start, at; /* in `in`: the record, and how far its end was searched */
+    uint64_t n_lines;   /* that end before `start` */
+    bool     after_cr;
+    uint32_t depth;
+    bool     quoted, escaped;
+    bool     needs_comma, closed; /* of an array */
 };
 
 enum rf_records_result {

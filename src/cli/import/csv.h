@@ -1,9 +1,10 @@
 /* Rows of CSV (RFC 4180) as the JSON objects that `import` takes. The header names the columns, and shows whether commas, semicolons or
  * tabs separate them. Thread: owner. Blocks: no. */
-#ifndef RF_CLI_ITEMS_CSV_H
-#define RF_CLI_ITEMS_CSV_H
+#ifndef RF_CLI_IMPORT_CSV_H
+#define RF_CLI_IMPORT_CSV_H
 
 #include "base/buf.h"
+#include "cli/import/form.h"
 
 #define RF_CSV_COLUMNS_MAX 64u
 #define RF_CSV_NAMES_MAX 16384u /* with a key field; as many as a spreadsheet has */
@@ -11,14 +12,21 @@
 
 enum rf_csv_state { RF_CSV_START, RF_CSV_BARE, RF_CSV_QUOTED, RF_CSV_AFTER_QUOTE };
 
-/* Begins as all zero. */
+/* Begins as all zero, but for `form`. */
 struct rf_csv {
     struct rf_buf object; /* of the last row; empty for the header and for a row without text */
-    /* NULL, or the column with the key. Then the columns may have any names, and `object` has a string for each. */
-    const char *key_field;
-    char        key_column
-        [64]; /* key_field points here if the header has it only in another case, as ID for id */
-    struct rf_buf     names; /* of those columns, as JSON strings with a NUL behind each */
+    /* With key fields the columns may have any names, and `object` has a member for each. */
+    const struct rf_form *form;
+    const char *key_fields[RF_KEY_PARTS_MAX]; /* as the header spells them, such as ID for id */
+    const char
+        *left_out; /* why the last row gives no object; NULL also for a header and an empty line */
+    bool has_one_layer, had_two_layers; /* of backslashes; see README.md */
+    bool may_be_header;   /* the next row is the first, and the form has named the columns */
+    bool has_kept_escape; /* a field has \" and the form has no backslashes */
+    char fault[RF_CSV_WHY];
+    bool in_escape;
+    struct rf_buf     names; /* of those columns, with a NUL behind each */
+    struct rf_buf     types; /* a byte for each */
     struct rf_buf     field;
     enum rf_csv_state state;
     uint8_t           separator; /* 0: not known yet */
@@ -26,6 +34,9 @@ struct rf_csv {
     uint32_t n_columns;    /* 0: the header has not come yet */
     uint8_t  columns[RF_CSV_COLUMNS_MAX];
 };
+
+/* Takes the header of form->columns, before any input. False: it is wrong. */
+bool rf_csv_take_columns(struct rf_csv *csv, char ret_why[RF_CSV_WHY]);
 
 /* Gets each byte of the input once. True: it is the CR or LF that ends a row. */
 bool rf_csv_ends_row(struct rf_csv *csv, uint8_t c);

@@ -1,4 +1,4 @@
-#include "cli/items/records.h"
+#include "cli/import/records.h"
 
 #include <stdio.h>
 
@@ -34,11 +34,27 @@ static int first_of(struct rf_scan *scan)
     return scan->at == scan->end ? -1 : *scan->at;
 }
 
+/* Returns NULL, or why the options do not fit the input. */
+static const char *check_form(const struct rf_form *form, bool is_csv)
+{
+    if (!is_csv) {
+        return form->numbers.n + form->literals.n != 0
+                   ? "the input is JSON, and --numbers and --literals are for CSV"
+                   : NULL;
+    }
+    return form->from == RF_FROM_DYNAMODB
+               ? "the input is not JSON; export as DynamoDB JSON and not as Ion, or leave out --from for CSV"
+           : form->from == RF_FROM_MONGODB
+               ? "the input is not JSON; use mongoexport and not mongodump, or leave out --from for CSV"
+               : NULL;
+}
+
 /* Sets the format if enough has arrived. Returns NULL, or why the input cannot be read. */
 static const char *find_format(struct rf_records *records)
 {
-    const uint8_t *data = records->in.data;
-    size_t         size = records->in.size;
+    const struct rf_form *form = records->csv.form;
+    const uint8_t        *data = records->in.data;
+    size_t                size = records->in.size;
     if (size < 4 && !records->ended) {
         return NULL;
     }
@@ -52,7 +68,9 @@ static const char *find_format(struct rf_records *records)
     struct rf_scan scan =
         rf_scan_of(size == 0 ? rf_slice(NULL, 0) : rf_slice(data + mark, size - mark));
     int first = first_of(&scan);
-    if (first == '{' && scan.at + 1 < scan.end) {
+    if (form->columns != NULL || form->backslashes || form->from == RF_FROM_CASSANDRA) {
+        records->format = RF_RECORDS_CSV; /* whose first cell may begin with a bracket */
+    } else if (first == '{' && scan.at + 1 < scan.end) {
         records->format =
             scan.at[1] == '\r' || scan.at[1] == '\n' ? RF_RECORDS_OBJECTS : RF_RECORDS_LINES;
     } else if (first == '{' || first == -1) {
@@ -66,7 +84,9 @@ static const char *find_format(struct rf_records *records)
     if (records->format == RF_RECORDS_ARRAY) {
         (void)pass(records, (size_t)(scan.at - data) + 1);
     }
-    return NULL;
+    return first == -1 || records->format == RF_RECORDS_UNKNOWN
+               ? NULL
+               : check_form(form, records->format == RF_RECORDS_CSV);
 }
 
 static enum rf_records_result next_line(struct rf_records *records, struct rf_slice *ret_record)
@@ -80,7 +100,8 @@ static enum rf_records_result next_line(struct rf_records *records, struct rf_sl
         }
         struct rf_slice line = pass(records, end == NULL ? in->size : (size_t)(end - in->data) + 1);
         struct rf_scan  scan = rf_scan_of(line);
-        records->number = records->line = records->n_lines;
+        records->number++;
+        records->line = records->n_lines;
         if (first_of(&scan) != -1) {
             *ret_record = line;
             return RF_RECORDS_ONE;
@@ -155,6 +176,10 @@ static enum rf_records_result next_row(struct rf_records *records, struct rf_sli
         struct rf_slice row = pass(records, records->at);
         bool            good =
             rf_csv_take_row(&records->csv, rf_slice(row.data, row.size - whole), records->why);
+        if (records->csv.left_out != NULL && records->n_left_out++ == 0) {
+            records->left_out_line = line;
+            records->left_out_why = records->csv.left_out;
+        }
         if (!good || records->csv.object.size != 0) {
             records->number++;
             records->line = line;

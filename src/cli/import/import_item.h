@@ -1,6 +1,6 @@
 /* One record of `import` as an item. Keys and base64 stay as they are written: the node checks them. Thread: any. Blocks: no. */
-#ifndef RF_CLI_ITEMS_IMPORT_ITEM_H
-#define RF_CLI_ITEMS_IMPORT_ITEM_H
+#ifndef RF_CLI_IMPORT_IMPORT_ITEM_H
+#define RF_CLI_IMPORT_IMPORT_ITEM_H
 
 #include "base/buf.h"
 
@@ -13,21 +13,31 @@ struct rf_import_value {
     int64_t         expires_ms; /* 0: never */
 };
 
-/* Of the other lines that `changes` prints, only a cursor has a member: `key`. */
-enum rf_import_kind { RF_IMPORT_PUT, RF_IMPORT_DELETE, RF_IMPORT_LISTING, RF_IMPORT_CURSOR };
+/* The other lines of a feed have only `source`, and a cursor is in `key`. */
+enum rf_import_kind {
+    RF_IMPORT_PUT,
+    RF_IMPORT_DELETE,
+    RF_IMPORT_BEGIN,
+    RF_IMPORT_END,
+    RF_IMPORT_CURSOR
+};
 
 struct rf_import_item {
     enum rf_import_kind    kind;
     const char            *key_name; /* "key" or "key_b64" */
-    struct rf_slice        key, table;
+    struct rf_slice        key, table, source;
     struct rf_slice        siblings; /* a list, in place of `one` */
     struct rf_import_value one;
     uint32_t               n_values;
+    bool                   is_exported; /* it has a member that only a node writes */
 };
 
 /* Checks a record with all of its siblings. False: it is no item. */
 bool rf_import_item_parse(struct rf_slice record, struct rf_buf *room,
                           struct rf_import_item *ret_item, char ret_why[RF_IMPORT_WHY]);
+
+/* Replaces `bytes` by those of the key, however it is written. A wrong key, which the node will refuse, gives its text. */
+void rf_import_item_key(const struct rf_import_item *item, struct rf_buf *bytes);
 
 /* An element of the `siblings` of an item that rf_import_item_parse has accepted. */
 struct rf_import_value rf_import_item_sibling(struct rf_slice sibling, struct rf_buf *room);

@@ -1,7 +1,9 @@
-#include "cli/items/csv.h"
+#include "cli/import/csv.h"
 
 #include <stdio.h>
+#include <strings.h>
 
+#include "cli/import/cells.h"
 #include "config/spelling.h"
 #include "http/base64.h"
 #include "http/json.h"
@@ -11,6 +13,7 @@
     ". To store each row as a JSON object, name the column of its key with --key-field"
 #define SOME_BLANKS                                                                                \
     "a blank stands before the names of only some columns. In the rows it could be a part of the key or value, so remove these blanks"
+#define NO_HEADER ". If the file has no header, give it with --columns"
 #define NOT_NAMED                                                                                  \
     "it has text in a column that the header does not name; a value with a separator in it needs quotes"
 
@@ -40,10 +43,22 @@ static const struct {
     {"table", "table"},
 };
 
+enum type { TEXT, NUMBER, LITERAL };
+
+static bool is_escape(const struct rf_csv *csv, uint8_t c)
+{
+    return c == '\\' && (csv->form->backslashes || csv->form->from == RF_FROM_CASSANDRA);
+}
+
 /* A quote counts only at the start of a field, as in spreadsheets: 5" is plain text. */
 bool rf_csv_ends_row(struct rf_csv *csv, uint8_t c)
 {
     bool ends = c == '\r' || c == '\n';
+    if (csv->in_escape || is_escape(csv, c)) {
+        csv->in_escape = !csv->in_escape;
+        csv->state = csv->state == RF_CSV_QUOTED ? RF_CSV_QUOTED : RF_CSV_BARE;
+        return false;
+    }
     if (csv->state == RF_CSV_QUOTED) {
         csv->state = c == '"' ? RF_CSV_AFTER_QUOTE : RF_CSV_QUOTED;
         return false;
@@ -60,6 +75,35 @@ bool rf_csv_ends_row(struct rf_csv *csv, uint8_t c)
     return ends;
 }
 
+/* Takes what follows the backslash at *at, and leaves *at on its last byte. A backslash that escapes nothing is text. */
+static void take_escape(struct rf_csv *csv, struct rf_slice row, size_t *at)
+{
+    struct rf_slice rest = rf_slice(row.data + *at + 1, row.size - *at - 1);
+    size_t          size = rf_cell_control(rest, &csv->field);
+    csv->has_one_layer = csv->has_one_layer || size != 0;
+    if (size == 0) {
+        size = rest.size != 0 &&
+               (rest.data[0] == csv->separator || strchr("\\\"\r\n", rest.data[0]) != NULL);
+        rf_buf_append(&csv->field, row.data + *at + size, 1);
+    }
+    *at += size;
+}
+
+/* Undoes the inner layer of cqlsh's escapes. With two layers a field has no line break, and quotes only for a separator in it. */
+static void end_field(struct rf_csv *csv, bool quoted)
+{
+    struct rf_buf *field = &csv->field;
+    if (csv->form->from != RF_FROM_CASSANDRA || csv->form->backslashes || csv->has_one_layer ||
+        field->size == 0) {
+        return;
+    }
+    bool has_escape = memchr(field->data, '\\', field->size) != NULL;
+    csv->has_one_layer = memchr(field->data, '\n', field->size) != NULL ||
+                         (quoted && memchr(field->data, csv->separator, field->size) == NULL) ||
+                         (has_escape && !rf_cell_unescape(field));
+    csv->had_two_layers = csv->had_two_layers || (has_escape && !csv->has_one_layer);
+}
+
 /* Takes the field at *at into csv->field, and passes the separator behind it. Returns NULL, or what is wrong. */
 static const char *take_field(struct rf_csv *csv, struct rf_slice row, size_t *at)
 {
@@ -72,10 +116,20 @@ static const char *take_field(struct rf_csv *csv, struct rf_slice row, size_t *a
         if (quoted && row.data[*at] == '"' && (++*at == row.size || row.data[*at] != '"')) {
             bool ends = *at == row.size || row.data[*at] == csv->separator;
             ++*at;
-            return ends ? NULL : "text follows a closing quote; within quotes, write a quote twice";
+            end_field(csv, true);
+            return ends
+                       ? NULL
+                       : "text follows a closing quote; within quotes, write a quote twice. For \\\", add --backslashes or --from cassandra";
         }
-        rf_buf_append(&csv->field, row.data + *at, 1);
+        if (is_escape(csv, row.data[*at])) {
+            take_escape(csv, row, at);
+        } else {
+            csv->has_kept_escape = csv->has_kept_escape ||
+                                   (!quoted && row.data[*at] == '"' && row.data[*at - 1] == '\\');
+            rf_buf_append(&csv->field, row.data + *at, 1);
+        }
     }
+    end_field(csv, false);
     ++*at;
     return quoted ? "a quote is not closed" : NULL;
 }
@@ -173,10 +227,11 @@ static const char *put_field(struct rf_csv *csv, enum column column)
 static const char *add_name(struct rf_csv *csv, struct rf_slice name)
 {
     size_t start = csv->names.size;
-    if (!rf_utf8_valid(name)) {
+    if (!rf_utf8_valid(name) || (name.size != 0 && memchr(name.data, 0, name.size) != NULL)) {
         return "it is not UTF-8; save the file as CSV UTF-8";
     }
-    rf_json_string(&csv->names, name);
+    rf_buf_append(&csv->types, &(uint8_t){TEXT}, 1);
+    rf_buf_append_slice(&csv->names, name);
     rf_buf_append(&csv->names, "", 1);
     const char *names = (const char *)csv->names.data;
     for (size_t at = 0; !csv->names.failed && name.size != 0 && at < start;
@@ -185,15 +240,70 @@ static const char *add_name(struct rf_csv *csv, struct rf_slice name)
             return "two columns have the same name";
         }
     }
-    return csv->names.failed                     ? "there is not enough memory"
-           : ++csv->n_columns > RF_CSV_NAMES_MAX ? "the header has more than 16,384 columns"
-                                                 : NULL;
+    return csv->names.failed || csv->types.failed ? "there is not enough memory"
+           : ++csv->n_columns > RF_CSV_NAMES_MAX  ? "the header has more than 16,384 columns"
+                                                  : NULL;
+}
+
+/* The column of this name, or the only one that differs just in case. NULL: there is none. */
+static const char *find_column(const struct rf_csv *csv, struct rf_slice wanted, uint32_t *index)
+{
+    const char *name = (const char *)csv->names.data, *alike = NULL;
+    uint32_t    n_alike = 0;
+    for (uint32_t i = 0; i < csv->n_columns; i++, name += strlen(name) + 1) {
+        if (rf_slice_is(wanted, name)) {
+            *index = i;
+            return name;
+        }
+        if (strlen(name) == wanted.size &&
+            strncasecmp(name, (const char *)wanted.data, wanted.size) == 0) {
+            *index = i;
+            alike = name;
+            n_alike++;
+        }
+    }
+    return n_alike == 1 ? alike : NULL;
+}
+
+static bool refuse_name(const struct rf_csv *csv, struct rf_slice row, struct rf_slice name,
+                        const char *option, char ret_why[RF_CSV_WHY])
+{
+    bool is_given = csv->form->columns != NULL;
+    snprintf(ret_why, RF_CSV_WHY, "%s names the columns, and has no '%.*s' for --%s: %.*s%s%s",
+             is_given ? "--columns" : "the first row", name.size > 60 ? 60 : (int)name.size,
+             (const char *)name.data, option, row.size > 160 ? 160 : (int)row.size,
+             (const char *)row.data, row.size > 160 ? "..." : "",
+             memchr(name.data, ',', name.size) != NULL
+                 ? ". Repeat the option for each part of a key"
+             : is_given ? ""
+                        : NO_HEADER);
+    return false;
+}
+
+static bool set_types(struct rf_csv *csv, struct rf_slice row, enum type type,
+                      char ret_why[RF_CSV_WHY])
+{
+    const struct rf_cli_list *lists = type == NUMBER ? &csv->form->numbers : &csv->form->literals;
+    uint32_t                  index = 0;
+    for (int i = 0; i < lists->n; i++) {
+        for (const char *at = lists->items[i]; *at != 0; at += *at == ',') {
+            /* A name may have a comma. */
+            size_t size =
+                find_column(csv, rf_slice_str(at), &index) != NULL ? strlen(at) : strcspn(at, ",");
+            struct rf_slice name = trim(rf_slice(at, size));
+            if (find_column(csv, name, &index) == NULL) {
+                return refuse_name(csv, row, name, type == NUMBER ? "numbers" : "literals",
+                                   ret_why);
+            }
+            csv->types.data[index] = (uint8_t)type;
+            at += size;
+        }
+    }
+    return true;
 }
 
 static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
 {
-    bool     has_key = false;
-    uint32_t n_alike = 0;
     for (size_t at = 0; at <= row.size;) {
         const char     *why = take_field(csv, row, &at);
         struct rf_slice name = trim(rf_buf_slice(&csv->field));
@@ -201,32 +311,55 @@ static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_
               : name.size != 0 && csv->field.data[0] == ' ' ? SOME_BLANKS
                                                             : add_name(csv, name);
         if (why != NULL) {
-            return refuse(ret_why, why);
-        }
-        has_key = has_key || rf_slice_is(name, csv->key_field);
-        if (name.size != 0 && name.size < sizeof(csv->key_column) &&
-            rf_spelling_is(name, csv->key_field)) {
-            memcpy(csv->key_column, name.data, name.size);
-            n_alike++;
+            snprintf(ret_why, RF_CSV_WHY, "%s%s", why,
+                     csv->form->columns != NULL ? " in --columns" : NO_HEADER);
+            return false;
         }
     }
-    if (!has_key && n_alike == 1) {
-        csv->key_field = csv->key_column;
-        return true;
+    for (int i = 0; i < csv->form->key_fields.n; i++) {
+        struct rf_slice name = rf_slice_str(csv->form->key_fields.items[i]);
+        uint32_t        index = 0;
+        csv->key_fields[i] = find_column(csv, name, &index);
+        if (csv->key_fields[i] == NULL) {
+            return refuse_name(csv, row, name, "key-field", ret_why);
+        }
     }
-    snprintf(ret_why, RF_CSV_WHY,
-             "the first row names the columns, and has no '%.60s' for --key-field: %.*s%s",
-             csv->key_field, row.size > 160 ? 160 : (int)row.size, (const char *)row.data,
-             row.size > 160 ? "..." : "");
-    return has_key;
+    return set_types(csv, row, NUMBER, ret_why) && set_types(csv, row, LITERAL, ret_why);
 }
 
-/* A cell stays text: 007 or 1.10 as a number would lose something. Only the first column needs no name, as the index of pandas. */
+/* Adds csv->field to the object. An empty number is left out, since `incr` takes a missing one for 0. Returns NULL, or what is wrong. */
+static const char *put_cell(struct rf_csv *csv, const char *name, enum type type)
+{
+    struct rf_buf  *object = &csv->object;
+    struct rf_slice text =
+        type == TEXT ? rf_buf_slice(&csv->field) : trim(rf_buf_slice(&csv->field));
+    if (type != TEXT && text.size == 0) {
+        return NULL;
+    }
+    rf_json_item(object, "");
+    rf_json_string(object, rf_slice_str(name));
+    rf_buf_append_str(object, ":");
+    if (type == TEXT || (csv->form->from == RF_FROM_CASSANDRA && rf_cell_is_not_finite(text))) {
+        rf_json_string(object, text);
+    } else if (!(type == NUMBER ? rf_cell_number : rf_cell_literal)(text, object)) {
+        snprintf(
+            csv->fault, sizeof(csv->fault), "the column '%.60s' has '%.*s', and %s", name,
+            text.size > 60 ? 60 : (int)text.size, (const char *)text.data,
+            type == NUMBER
+                ? "--numbers takes an empty cell or a number such as -1234.5, without units or commas"
+                : "--literals takes JSON, True, False or a collection of CQL");
+        return csv->fault;
+    }
+    return NULL;
+}
+
+/* A cell stays text unless an option names it: 007 as a number would lose something. Only the first column needs no name, as the index
+ * of pandas. */
 static const char *put_cells(struct rf_csv *csv, struct rf_slice row)
 {
     const char *name = (const char *)csv->names.data, *end = name + csv->names.size;
-    for (size_t at = 0; at <= row.size; name += name < end ? strlen(name) + 1 : 0) {
-        bool        is_first = at == 0, is_named = name < end && strcmp(name, "\"\"") != 0;
+    for (size_t at = 0, i = 0; at <= row.size; name += name < end ? strlen(name) + 1 : 0, i++) {
+        bool        is_named = name < end && name[0] != 0;
         const char *why = take_field(csv, row, &at);
         if (why != NULL || !rf_utf8_valid(rf_buf_slice(&csv->field))) {
             return why != NULL ? why : "it is not UTF-8; save the file as CSV UTF-8";
@@ -234,15 +367,13 @@ static const char *put_cells(struct rf_csv *csv, struct rf_slice row)
         if (!is_named && trim(rf_buf_slice(&csv->field)).size == 0) {
             continue;
         }
-        if (!is_named && !is_first) {
-            return NOT_NAMED;
+        why = is_named || i == 0 ? put_cell(csv, name, csv->types.data[i]) : NOT_NAMED;
+        if (why != NULL) {
+            return why;
         }
-        rf_json_item(&csv->object, name);
-        rf_buf_append_str(&csv->object, ":");
-        rf_json_string(&csv->object, rf_buf_slice(&csv->field));
     }
     for (; name < end; name += strlen(name) + 1) {
-        if (strcmp(name, "\"\"") != 0) {
+        if (name[0] != 0) {
             return "it has fewer fields than the header";
         }
     }
@@ -280,10 +411,45 @@ static bool is_empty(const struct rf_csv *csv, struct rf_slice row)
     return at == row.size;
 }
 
+static bool take_first(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
+{
+    return (csv->form->key_fields.n != 0 ? take_names : take_header)(csv, row, ret_why);
+}
+
+bool rf_csv_take_columns(struct rf_csv *csv, char ret_why[RF_CSV_WHY])
+{
+    const char *separator = strpbrk(csv->form->columns, ",;\t|");
+    csv->separator = separator != NULL ? (uint8_t)*separator : ',';
+    csv->skips_blanks = csv->may_be_header = true;
+    bool good = take_first(csv, rf_slice_str(csv->form->columns), ret_why);
+    csv->skips_blanks = csv->has_one_layer = false; /* these say nothing of the rows */
+    return good;
+}
+
+/* Does the row repeat the names that --columns has given? */
+static bool is_header(struct rf_csv *csv, struct rf_slice row)
+{
+    size_t at = 0;
+    bool   is_same = true;
+    for (uint32_t i = 0, index = 0; is_same && i < csv->n_columns; i++) {
+        is_same = at <= row.size && take_field(csv, row, &at) == NULL;
+        struct rf_slice name = trim(rf_buf_slice(&csv->field));
+        is_same = is_same && (csv->form->key_fields.n != 0
+                                  ? find_column(csv, name, &index) != NULL && index == i
+                                  : rf_spelling_is(name, columns[csv->columns[i]].name));
+    }
+    return is_same && at > row.size;
+}
+
 bool rf_csv_take_row(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CSV_WHY])
 {
     rf_buf_clear(&csv->object);
-    if (is_empty(csv, row)) {
+    csv->left_out = NULL;
+    /* cqlsh writes no empty rows, so there a blank is a key. */
+    if (csv->form->from == RF_FROM_CASSANDRA ? row.size == 0 : is_empty(csv, row)) {
+        if (row.size != 0 && csv->n_columns != 0) {
+            csv->left_out = "has only blanks and separators; a key of blanks needs quotes";
+        }
         return true;
     }
     if (csv->n_columns == 0) {
@@ -291,10 +457,16 @@ bool rf_csv_take_row(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_CS
         csv->separator = csv->separator == 0 ? ',' : csv->separator; /* a single column */
         csv->skips_blanks =
             take_field(csv, row, &second) == NULL && second < row.size && row.data[second] == ' ';
-        return (csv->key_field != NULL ? take_names : take_header)(csv, row, ret_why);
+        return take_first(csv, row, ret_why);
+    }
+    bool repeats_header = csv->may_be_header && is_header(csv, row);
+    csv->may_be_header = false;
+    if (repeats_header) {
+        csv->left_out = "repeats the names of --columns";
+        return true;
     }
     rf_json_open(&csv->object, NULL, "{");
-    const char *why = (csv->key_field != NULL ? put_cells : put_fields)(csv, row);
+    const char *why = (csv->form->key_fields.n != 0 ? put_cells : put_fields)(csv, row);
     rf_json_close(&csv->object, "}");
     why = csv->object.failed || csv->field.failed ? "there is not enough memory" : why;
     return why == NULL || refuse(ret_why, why);
@@ -305,4 +477,5 @@ void rf_csv_fini(struct rf_csv *csv)
     rf_buf_fini(&csv->object);
     rf_buf_fini(&csv->field);
     rf_buf_fini(&csv->names);
+    rf_buf_fini(&csv->types);
 }

@@ -1,20 +1,19 @@
 /* The command import: writes the records of its input in batches. */
-#include <errno.h>
-#include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
-#include "cli/items/plain.h"
-#include "cli/items/import_item.h"
-#include "cli/items/records.h"
+#include "cli/import/copy.h"
+#include "cli/import/document.h"
+#include "cli/import/folder.h"
+#include "cli/import/input.h"
+#include "cli/import/records.h"
 #include "cli/items/transfer.h"
-#include "cli/command/save.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
 #include "http/json.h"
@@ -25,19 +24,47 @@
 #define BATCH_BYTES (1024u * 1024) /* one more operation may follow */
 #define WINDOW_S 900               /* the default of limits.idempotency_window */
 #define OPEN_MS 1000u              /* a batch waits so long for more input */
-#define READ_BYTES (256u * 1024)
+#define KEYS_COMPARED 12000000u    /* they take 128 MiB */
+#define PLACE_SIZE 400u
 #define KEY_PLACES 2048u /* more than BATCH_OPS */
 #define FAILURES_SHOWN 10u
 
 static struct {
-    const char *table, *cursor, *key_field, *save_cursor;
+    const char        *table, *cursor, *save_cursor;
+    struct rf_form     form;
+    struct rf_cli_list pads;
+    bool               exact;
 } options;
+
+static bool take_origin(const char *name)
+{
+    options.form.from = strcmp(name, "dynamodb") == 0    ? RF_FROM_DYNAMODB
+                        : strcmp(name, "mongodb") == 0   ? RF_FROM_MONGODB
+                        : strcmp(name, "cassandra") == 0 ? RF_FROM_CASSANDRA
+                                                         : RF_FROM_ANY;
+    return options.form.from != RF_FROM_ANY;
+}
 
 static const struct rf_cli_option option_table[] = {
     {"table", "NAME", "table; default 'default'", .text = &options.table},
+    {"from", "dynamodb|mongodb|cassandra", "read that database's export", .take = take_origin,
+     .hint = "it takes dynamodb, mongodb or cassandra", .stands_apart = true},
     {"key-field", "NAME",
-     "store each object or row of CSV as JSON, under its member or column of this name",
-     .text = &options.key_field, .stands_apart = true},
+     "store each object or row as JSON, under this member, JSON Pointer or column",
+     .list = &options.form.key_fields, .max = RF_KEY_PARTS_MAX,
+     .hint = "a key has at most 16 parts", .stands_apart = true},
+    {"pad", "NAME=DIGITS", "give this key field leading zeros", .list = &options.pads,
+     .max = RF_KEY_PARTS_MAX, .stands_apart = true},
+    {"columns", "A,B", "the header that the CSV lacks", .text = &options.form.columns,
+     .stands_apart = true},
+    {"numbers", "A,B", "columns with numbers", .list = &options.form.numbers,
+     .max = RF_CLI_LIST_MAX, .stands_apart = true},
+    {"literals", "A,B", "columns with JSON, booleans or CQL collections",
+     .list = &options.form.literals, .max = RF_CLI_LIST_MAX, .stands_apart = true},
+    {"backslashes", NULL, "the CSV escapes with backslashes", .flag = &options.form.backslashes,
+     .stands_apart = true},
+    {"exact", NULL, "delete the items that a listing of `changes` lacks", .flag = &options.exact,
+     .stands_apart = true},
     {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
     {"save-cursor", "FILE",
      "write each cursor of `changes` to this file, once the items before it are stored",
@@ -61,27 +88,32 @@ struct op {
 };
 
 struct import {
-    struct rf_transfer transfer;
-    struct cursor      cursor;
-    uint64_t           opened_us; /* when the batch got its first line, by the monotonic clock */
-    int                input;
-    struct rf_records  records;
-    bool               names_tables; /* a record has named its own table */
-    bool               has_wrong_record;
-    bool               is_feed; /* the input is that of `changes` */
-    bool has_cursor; /* the feed has given one since its last listing, perhaps in an earlier run */
-    struct op     ops[BATCH_OPS];
+    struct rf_transfer    transfer;
+    struct cursor         cursor;
+    uint64_t              opened_us; /* when the batch got its first line, by the monotonic clock */
+    struct rf_buf         paths;     /* of all files, with a NUL behind each */
+    bool                  has_files; /* several */
+    uint64_t              n_before;  /* records of the files before this one */
+    struct rf_input       input;
+    struct rf_records     records;
+    bool                  names_tables; /* a record has named its own table */
+    bool                  has_wrong_record;
+    struct rf_document    document;
+    struct rf_import_copy copy;
+    struct op             ops[BATCH_OPS];
     uint64_t      keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
     uint32_t      n;
     struct rf_buf text, body;
-    struct rf_buf record, value; /* what was made of the last record, and of its value */
+    struct rf_buf key, value; /* of the last record: the bytes of its key, and room for its value */
     size_t request_bytes; /* of operations in one request; it shrinks when a node refuses so many */
     bool   latest_wins;   /* in the table, as the last answer has shown */
-    char   asked_table
-        [64]; /* the last one whose conflict plugin was asked for, because a value may be a set */
-    bool     is_crdt; /* that table has conflict-crdt */
-    uint64_t expired;
-    uint64_t failed;
+    struct rf_import_target target;        /* the last table that was asked for */
+    struct rf_key_set       seen;          /* the keys of all records, with their tables */
+    bool                    has_forgotten; /* but for some */
+    uint64_t                repeated;      /* records whose key an earlier one had */
+    char                    first_repeat[PLACE_SIZE];
+    uint64_t                expired;
+    uint64_t                failed;
 };
 
 static void write_cursor(const struct cursor *cursor, char ret_text[64])
@@ -144,21 +176,24 @@ static uint32_t make_request(struct import *import)
     return n;
 }
 
-/* One line may hold a whole array, so there the number of the item is named, too. */
+/* One line may hold a whole array, so there the number of the item is named, too. A batch has records of one file. */
 static void name_place(const struct import *import, uint64_t number, uint64_t line,
-                       char ret_place[64])
+                       char ret_place[PLACE_SIZE])
 {
-    int size = snprintf(ret_place, 64, "line %llu", (unsigned long long)line);
+    char item[32] = "";
     if (import->records.format == RF_RECORDS_ARRAY) {
-        snprintf(ret_place + size, 64 - (size_t)size, " (item %llu)", (unsigned long long)number);
+        snprintf(item, sizeof(item), " (item %llu)",
+                 (unsigned long long)(number - import->n_before));
     }
+    snprintf(ret_place, PLACE_SIZE, "line %llu%s%s%.300s", (unsigned long long)line, item,
+             import->has_files ? " of " : "", import->has_files ? import->input.name : "");
 }
 
 static void print_failure(const struct import *import, const struct op *op, struct rf_slice problem)
 {
     json_t *root = json_loadb((const char *)problem.data, problem.size, 0, NULL), *error = NULL;
     size_t  i = 0;
-    char    place[64];
+    char    place[PLACE_SIZE];
     name_place(import, op->number, op->line, place);
     rf_notice("the item of %s was not stored: %s (%s)", place, rf_cli_text(root, "detail"),
               rf_cli_text(root, "code"));
@@ -284,10 +319,10 @@ static int send_batch(struct import *import, uint64_t line)
 
 /* ---- Records -------------------------------------------------------------------------------- */
 
-/* Of the key; never 0. */
-static uint64_t hash_of(const struct rf_import_item *item)
+/* Of the last record's key; never 0. */
+static uint64_t hash_of(const struct import *import)
 {
-    return rf_hash64(item->key, 0) | UINT64_C(1) << 63;
+    return rf_hash64(rf_buf_slice(&import->key), 0) | UINT64_C(1) << 63;
 }
 
 static void name_table(const struct rf_import_item *item, char ret_table[64])
@@ -320,19 +355,6 @@ static bool may_be_set(struct rf_slice value)
            size >= 2 && start[0] == '[' && (start[1] == '"' || start[1] == ']');
 }
 
-/* Returns the exit code. A refusal is no error here: if it concerns the import, the batch gets it, too. */
-static int ask_for_plugin(struct import *import, const char table[64])
-{
-    struct rf_transfer *transfer = &import->transfer;
-    int                 code = rf_transfer_ask_ring(transfer, table);
-    memcpy(import->asked_table, table, sizeof(import->asked_table));
-    import->is_crdt =
-        code == RF_EXIT_OK &&
-        rf_slice_is(member_of(rf_buf_slice(&transfer->client.result.body), "conflict_plugin"),
-                    "\"conflict-crdt\"");
-    return code;
-}
-
 /* Appends a set as the change that adds its elements: a table of sets takes only changes. */
 static void put_set(struct rf_buf *text, struct rf_slice value)
 {
@@ -360,7 +382,7 @@ static void put_value(struct import *import, const struct rf_import_item *item,
 {
     struct rf_buf *text = &import->text;
     rf_json_name(text, "value");
-    (import->is_crdt && item->siblings.size == 0 && may_be_set(one.value)
+    (import->target.is_crdt && item->siblings.size == 0 && may_be_set(one.value)
          ? put_set
          : rf_buf_append_slice)(text, one.value);
     if (one.expires_ms != 0) {
@@ -380,7 +402,7 @@ static void add_value(struct import *import, const struct rf_import_item *item,
     long long      ttl_s = one.expires_ms / 1000 - import->cursor.time_s;
     bool           has_expired = one.expires_ms != 0 && ttl_s < 1;
     bool           deletes = item->kind == RF_IMPORT_DELETE ||
-                   (has_expired && import->is_feed && item->siblings.size == 0);
+                   (has_expired && import->copy.is_feed && item->siblings.size == 0);
     if (has_expired && !deletes) {
         import->expired++;
         return;
@@ -415,7 +437,7 @@ static void add_item(struct import *import, const struct rf_import_item *item)
         add_value(import, item, rf_import_item_sibling(sibling, &import->value));
     }
     if (import->n != before) {
-        uint64_t hash = hash_of(item);
+        uint64_t hash = hash_of(import);
         import->keys[place_of(import, hash)] = hash;
     }
 }
@@ -425,7 +447,7 @@ static void add_item(struct import *import, const struct rf_import_item *item)
 static bool has_room(const struct import *import, const struct rf_import_item *item)
 {
     const struct cursor *cursor = &import->cursor;
-    return import->keys[place_of(import, hash_of(item))] == 0 &&
+    return import->keys[place_of(import, hash_of(import))] == 0 &&
            import->n + item->n_values <= BATCH_OPS &&
            (cursor->n_lines == 0 || import->records.number < cursor->line + cursor->n_lines);
 }
@@ -434,7 +456,7 @@ static bool has_room(const struct import *import, const struct rf_import_item *i
 static int refuse_record(struct import *import, const char *why)
 {
     const struct rf_records *records = &import->records;
-    char                     place[64];
+    char                     place[PLACE_SIZE];
     int                      code =
         records->number < import->cursor.line ? RF_EXIT_OK : send_batch(import, records->number);
     name_place(import, records->number, records->line, place);
@@ -446,24 +468,68 @@ static int refuse_record(struct import *import, const char *why)
 /* A cursor behind an item that was refused is not saved, so that the next run brings that item again. Returns the exit code. */
 static int take_mark(struct import *import, const struct rf_import_item *mark)
 {
-    struct rf_buf text = {0};
-    import->is_feed = true;
-    if (mark->kind == RF_IMPORT_LISTING && import->has_cursor) {
-        rf_notice(
-            "warning: the feed lists its table again; items that were deleted since its last cursor stay in the copy");
+    int code = rf_import_copy_mark(&import->copy, mark);
+    if (code != RF_EXIT_OK || mark->kind != RF_IMPORT_CURSOR ||
+        (options.save_cursor == NULL && !options.exact)) {
+        return code;
     }
-    import->has_cursor = mark->kind == RF_IMPORT_CURSOR;
-    if (mark->kind != RF_IMPORT_CURSOR || options.save_cursor == NULL) {
+    code = send_batch(import, import->records.number + 1);
+    return code != RF_EXIT_OK    ? code
+           : import->failed != 0 ? RF_EXIT_FAILED
+                                 : rf_import_copy_settle(&import->copy, mark);
+}
+
+/* Also sets import->key. False: the record is wrong. */
+static bool parse_record(struct import *import, struct rf_slice record, struct rf_import_item *item,
+                         char ret_why[RF_IMPORT_WHY])
+{
+    const struct rf_records *records = &import->records;
+    if (options.form.key_fields.n != 0) {
+        const char *const *fields = records->format == RF_RECORDS_CSV
+                                        ? records->csv.key_fields
+                                        : options.form.key_fields.items;
+        if (!rf_document_take(&import->document, record, fields, ret_why)) {
+            return false;
+        }
+        record = rf_buf_slice(&import->document.record);
+    }
+    if (!rf_import_item_parse(record, &import->value, item, ret_why)) {
+        return false;
+    }
+    if (item->kind < RF_IMPORT_BEGIN) {
+        rf_import_item_key(item, &import->key);
+    }
+    snprintf(ret_why, RF_IMPORT_WHY, "there is not enough memory");
+    return !import->key.failed;
+}
+
+/* Remembers the key. True: an earlier record had it, which in a feed is no news. */
+static bool note_key(struct import *import, const struct rf_import_item *item)
+{
+    char table[64];
+    if (import->copy.is_feed || item->kind != RF_IMPORT_PUT || import->key.size == 0) {
+        return false;
+    }
+    name_table(item, table);
+    uint64_t hash = rf_hash64(rf_slice_str(table), hash_of(import));
+    if (rf_key_set_has(&import->seen, hash)) {
+        return true;
+    }
+    import->has_forgotten = import->has_forgotten || import->seen.n == KEYS_COMPARED ||
+                            !rf_key_set_add(&import->seen, hash);
+    return false;
+}
+
+/* An earlier run has stored the record, but its key or its listing still counts. Returns the exit code. */
+static int pass_record(struct import *import, struct rf_slice record)
+{
+    struct rf_import_item item;
+    char                  why[RF_IMPORT_WHY];
+    if (!parse_record(import, record, &item, why)) {
         return RF_EXIT_OK;
     }
-    int code = send_batch(import, import->records.number + 1);
-    if (code != RF_EXIT_OK || import->failed != 0) {
-        return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
-    }
-    rf_buf_append(&text, mark->key.data + 1, mark->key.size - 2);
-    rf_buf_append_str(&text, "\n");
-    return rf_save_text(rf_path("%s", options.save_cursor), &text, RF_MODE_PUBLIC) ? RF_EXIT_OK
-                                                                                   : RF_EXIT_FAILED;
+    (void)note_key(import, &item);
+    return item.kind >= RF_IMPORT_BEGIN ? rf_import_copy_mark(&import->copy, &item) : RF_EXIT_OK;
 }
 
 /* Returns the exit code. */
@@ -473,17 +539,11 @@ static int take_record(struct import *import, struct rf_slice record)
     uint64_t              number = import->records.number;
     const char           *given = options.table;
     char                  why[RF_IMPORT_WHY], table[64];
-    _Static_assert(RF_PLAIN_WHY == RF_IMPORT_WHY, "one buffer for both");
-    if (options.key_field != NULL) {
-        if (!rf_plain_record(record, import->records.csv.key_field, &import->record, why)) {
-            return refuse_record(import, why);
-        }
-        record = rf_buf_slice(&import->record);
-    }
-    if (!rf_import_item_parse(record, &import->value, &item, why)) {
+    bool                  is_there = false;
+    if (!parse_record(import, record, &item, why)) {
         return refuse_record(import, why);
     }
-    if (item.kind >= RF_IMPORT_LISTING) {
+    if (item.kind >= RF_IMPORT_BEGIN) {
         return take_mark(import, &item);
     }
     if (given != NULL && item.table.size != 0 &&
@@ -491,10 +551,14 @@ static int take_record(struct import *import, struct rf_slice record)
         return refuse_record(
             import, "its member 'table' names another table than --table; leave one of them out");
     }
-    int code = has_room(import, &item) ? RF_EXIT_OK : send_batch(import, number);
+    int code = rf_import_copy_item(&import->copy, &item, rf_buf_slice(&import->key), &is_there);
+    if (code != RF_EXIT_OK || is_there) {
+        return code;
+    }
+    code = has_room(import, &item) ? RF_EXIT_OK : send_batch(import, number);
     if (code == RF_EXIT_OK && may_be_set(item.one.value)) {
         name_table(&item, table);
-        code = strcmp(table, import->asked_table) == 0 ? RF_EXIT_OK : ask_for_plugin(import, table);
+        code = rf_import_target_learn(&import->target, &import->transfer, table);
     }
     if (code != RF_EXIT_OK) {
         return code;
@@ -503,7 +567,11 @@ static int take_record(struct import *import, struct rf_slice record)
         import->cursor.time_s = (long long)time(NULL);
         import->opened_us = rf_clock_now().mono_us;
     }
+    uint32_t n_ops = import->n;
     add_item(import, &item);
+    if (import->n != n_ops && note_key(import, &item) && import->repeated++ == 0) {
+        name_place(import, number, import->records.line, import->first_repeat);
+    }
     bool cut = number + 1 == import->cursor.line + import->cursor.n_lines; /* by an earlier run */
     return cut || import->n == BATCH_OPS || import->text.size >= BATCH_BYTES
                ? send_batch(import, number + 1)
@@ -514,30 +582,11 @@ static int take_record(struct import *import, struct rf_slice record)
  * would grow with its age. */
 static bool wait_for_input(const struct import *import)
 {
-    struct pollfd input = {.fd = import->input, .events = POLLIN};
+    struct pollfd input = {.fd = import->input.fd, .events = POLLIN};
     uint64_t      age_ms = (rf_clock_now().mono_us - import->opened_us) / 1000;
     return import->cursor.time_s != 0 && import->cursor.n_lines == 0 &&
-           (age_ms >= OPEN_MS || poll(&input, 1, (int)(OPEN_MS - age_ms)) == 0);
-}
-
-/* Returns the exit code. */
-static int read_input(struct import *import)
-{
-    struct rf_buf *in = &import->records.in;
-    uint8_t       *to = rf_buf_reserve(in, READ_BYTES);
-    ssize_t        got = to == NULL ? -1 : read(import->input, to, READ_BYTES);
-    if (got < 0) {
-        if (!rf_is_interrupted()) {
-            rf_notice("cannot read %s: %s",
-                      import->input == STDIN_FILENO ? "standard input"
-                                                    : import->transfer.cli->words[0],
-                      strerror(to == NULL ? ENOMEM : errno));
-        }
-        return RF_EXIT_FAILED;
-    }
-    in->size += (size_t)got;
-    import->records.ended = got == 0;
-    return RF_EXIT_OK;
+           (age_ms >= OPEN_MS ||
+            (!import->input.has_more && poll(&input, 1, (int)(OPEN_MS - age_ms)) == 0));
 }
 
 /* Takes all whole records that have arrived. Returns the exit code. */
@@ -551,8 +600,8 @@ static int take_records(struct import *import)
             return result == RF_RECORDS_NONE ? RF_EXIT_OK
                                              : refuse_record(import, import->records.why);
         }
-        code =
-            import->records.number < import->cursor.line ? RF_EXIT_OK : take_record(import, record);
+        code = import->records.number < import->cursor.line ? pass_record(import, record)
+                                                            : take_record(import, record);
     }
     return code;
 }
@@ -565,29 +614,161 @@ static int take_input(struct import *import)
         if (wait_for_input(import)) {
             code = send_batch(import, import->records.number + 1);
         } else if (!rf_is_interrupted()) {
-            code = read_input(import);
+            code = rf_input_read(&import->input, &import->records.in) ? RF_EXIT_OK : RF_EXIT_FAILED;
+            import->records.ended = import->input.ended;
             code = code != RF_EXIT_OK ? code : take_records(import);
         }
     }
     if (code != RF_EXIT_OK || rf_is_interrupted()) {
         return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
     }
-    if (import->records.number + 1 < import->cursor.line) {
-        rf_notice("the input ends before the line of the cursor");
-        return RF_EXIT_FAILED;
+    return import->records.number < import->cursor.line
+               ? RF_EXIT_OK
+               : send_batch(import, import->records.number + 1);
+}
+
+static void warn_of_rows(const struct import *import)
+{
+    const struct rf_records *records = &import->records;
+    char                     place[PLACE_SIZE];
+    if (records->n_left_out != 0) {
+        name_place(import, 0, records->left_out_line, place);
+        rf_notice("warning: %llu rows were left out. The first, %s, %s",
+                  (unsigned long long)records->n_left_out, place, records->left_out_why);
     }
-    return send_batch(import, import->records.number + 1);
+    if (records->csv.has_kept_escape) {
+        rf_notice(
+            "warning: %s has \\\", which was stored with its backslash; if that is an escape, add --backslashes or --from cassandra",
+            import->input.name);
+    }
+    if (records->csv.had_two_layers && !records->csv.has_one_layer) {
+        rf_notice(
+            "in %s, \\\\n was read as a line break and \\\\\\\\ as one backslash, as cqlsh writes them; if \\\\ is one there, add --backslashes",
+            import->input.name);
+    } else if (records->csv.had_two_layers) {
+        rf_notice(
+            "warning: %s has its backslashes escaped only once, and some were misread before that showed; import it again with --backslashes",
+            import->input.name);
+    }
+}
+
+/* Each file has a format and a header of its own. Returns the exit code. */
+static int take_file(struct import *import, const char *path)
+{
+    struct rf_records *records = &import->records;
+    int                code = RF_EXIT_FAILED;
+    import->n_before = records->number;
+    *records = (struct rf_records){.number = import->n_before, .csv.form = &options.form};
+    if (options.form.columns != NULL && !rf_csv_take_columns(&records->csv, records->why)) {
+        rf_notice("%s", records->why);
+        code = RF_EXIT_USAGE;
+    } else if (rf_input_open(&import->input, path)) {
+        import->transfer.input = import->has_files ? -1 : import->input.fd;
+        code = take_input(import);
+        warn_of_rows(import);
+        rf_input_close(&import->input);
+    }
+    rf_records_fini(records);
+    return code;
 }
 
 /* Returns the exit code. */
-static int open_input(const struct rf_cli *cli, struct import *import)
+static int take_files(struct import *import)
 {
-    bool named = cli->n_words == 1 && strcmp(cli->words[0], "-") != 0;
-    import->input = named ? open(cli->words[0], O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
-    if (import->input < 0) {
-        rf_notice("cannot open %s: %s", cli->words[0], strerror(errno));
+    const char *path = (const char *)import->paths.data, *end = path + import->paths.size;
+    int         code = RF_EXIT_OK;
+    if (options.form.key_fields.n > 1 || options.form.from == RF_FROM_MONGODB) {
+        code = rf_import_target_require(&import->target, &import->transfer, import->copy.table);
+        import->document.delimiter =
+            rf_slice(import->target.delimiter, import->target.delimiter_size);
     }
-    return import->input < 0 ? RF_EXIT_FAILED : RF_EXIT_OK;
+    import->has_files = path + strlen(path) + 1 < end;
+    for (; code == RF_EXIT_OK && path < end; path += strlen(path) + 1) {
+        code = take_file(import, path);
+    }
+    if (code == RF_EXIT_OK && import->records.number + 1 < import->cursor.line) {
+        rf_notice("the input ends before the line of the cursor");
+        return RF_EXIT_FAILED;
+    }
+    return code != RF_EXIT_OK ? code : rf_import_copy_end(&import->copy);
+}
+
+/* ---- The command ---------------------------------------------------------------------------- */
+
+static bool take_pad(const char *text, struct rf_form *form)
+{
+    const char *sign = strrchr(text, '=');
+    uint64_t    digits = 0;
+    if (sign == NULL || !rf_slice_number(rf_slice_str(sign + 1), &digits) || digits < 1 ||
+        digits > 40) {
+        return false;
+    }
+    for (int i = 0; i < form->key_fields.n; i++) {
+        if (rf_slice_is(rf_slice(text, (size_t)(sign - text)), form->key_fields.items[i])) {
+            form->digits[i] = digits;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Completes the form. Returns NULL, or why the options do not go together. */
+static const char *check_options(void)
+{
+    struct rf_form *form = &options.form;
+    if (form->from == RF_FROM_MONGODB && form->key_fields.n == 0) {
+        form->key_fields.items[form->key_fields.n++] = "_id";
+    }
+    if (form->key_fields.n == 0 &&
+        (form->from != RF_FROM_ANY || form->numbers.n + form->literals.n != 0)) {
+        return "name the key with --key-field, once for each of its parts";
+    }
+    for (int i = 0; i < options.pads.n; i++) {
+        if (!take_pad(options.pads.items[i], form)) {
+            return "--pad takes a --key-field and 1 to 40 digits, as in --pad order=8";
+        }
+    }
+    if ((form->from == RF_FROM_DYNAMODB || form->from == RF_FROM_MONGODB) &&
+        (form->columns != NULL || form->backslashes)) {
+        return "--columns and --backslashes are for CSV, and this --from is for JSON";
+    }
+    return options.exact && (options.cursor != NULL || form->key_fields.n != 0)
+               ? "--exact is for the whole output of `ringfort changes`, so it takes no --cursor or --key-field"
+               : NULL;
+}
+
+/* Returns the exit code. */
+static int find_files(const struct rf_cli *cli, struct rf_buf *paths)
+{
+    bool good = cli->n_words != 0 || rf_folder_expand("-", false, paths);
+    for (int i = 0; good && i < cli->n_words; i++) {
+        good = rf_folder_expand(cli->words[i], options.form.from == RF_FROM_DYNAMODB, paths);
+    }
+    if (paths->failed) {
+        rf_notice("there is not enough memory");
+    }
+    return good && !paths->failed ? RF_EXIT_OK : RF_EXIT_FAILED;
+}
+
+static void warn_of_keys(const struct import *import)
+{
+    if (import->repeated != 0 && import->transfer.items != 0 && !import->copy.is_feed) {
+        rf_notice("warning: %llu records have %s an earlier one with the same key, first at %s%s",
+                  (unsigned long long)import->repeated,
+                  import->latest_wins ? "replaced" : "been added to", import->first_repeat,
+                  options.form.key_fields.n != 0
+                      ? "; if the key has more parts, repeat --key-field for each"
+                      : "");
+    }
+    if (import->has_forgotten) {
+        rf_notice("only the first %zu keys were checked for repeats", import->seen.n);
+    }
+    if (import->document.n_split != 0) {
+        rf_notice(
+            "warning: %llu keys have the delimiter '%.*s' within a part, so a prefix or key group may mix them with others; a table's key_groups can have another delimiter",
+            (unsigned long long)import->document.n_split, (int)import->target.delimiter_size,
+            import->target.delimiter);
+    }
 }
 
 /* Says what became of the input that was not stored. */
@@ -601,9 +782,16 @@ static void print_rest(const struct import *import, int code)
         rf_notice("%llu items were refused", (unsigned long long)import->failed);
     }
     if (code == RF_EXIT_OK && import->transfer.items + import->failed + import->expired == 0 &&
-        options.cursor == NULL && !import->is_feed) {
+        options.cursor == NULL && !import->copy.is_feed) {
         rf_notice(
             "warning: the input was empty, or had no item; an export that fails leaves such a file");
+    }
+    if (import->copy.n_deleted != 0) {
+        rf_notice("%llu items were deleted, since the listing lacks them",
+                  (unsigned long long)import->copy.n_deleted);
+    }
+    if (import->copy.is_refused || code == RF_EXIT_USAGE) {
+        return;
     }
     write_cursor(&import->cursor, cursor);
     if (import->has_wrong_record && import->transfer.items + import->failed == 0 &&
@@ -611,54 +799,75 @@ static void print_rest(const struct import *import, int code)
         rf_notice("nothing was imported");
     } else if (code != RF_EXIT_OK && options.save_cursor != NULL) {
         rf_notice("to go on: changes --cursor-file %s", options.save_cursor);
-    } else if (code != RF_EXIT_OK) {
+    } else if (code != RF_EXIT_OK && !options.exact) {
         rf_notice(
             "stopped at %s %llu%s; to go on, with the same input and with the same credential: import --cursor %s%s",
-            import->records.format <= RF_RECORDS_LINES ? "line" : "item", import->cursor.line,
+            import->records.format <= RF_RECORDS_LINES && !import->has_files ? "line" : "item",
+            import->cursor.line,
             import->has_wrong_record ? ", and all before it is done. Mend it" : "", cursor,
-            options.key_field != NULL ? " and the same --key-field" : "");
+            options.form.key_fields.n != 0 ? " and the same --key-field and other options" : "");
+    }
+}
+
+static void free_import(struct import *import)
+{
+    if (import != NULL) {
+        rf_buf_fini(&import->paths);
+        rf_buf_fini(&import->text);
+        rf_buf_fini(&import->body);
+        rf_buf_fini(&import->key);
+        rf_buf_fini(&import->value);
+        rf_document_fini(&import->document);
+        rf_import_copy_fini(&import->copy);
+        rf_key_set_fini(&import->seen);
+        rf_mem_free(import);
     }
 }
 
 static int run_import(struct rf_cli *cli)
 {
+    const char *fault = check_options();
+    if (fault != NULL) {
+        rf_notice("%s", fault);
+        return RF_EXIT_USAGE;
+    }
     struct import *import = RF_NEW(struct import);
     int code = import == NULL ? RF_EXIT_FAILED : take_cursor(options.cursor, &import->cursor);
-    code = code != RF_EXIT_OK ? code : open_input(cli, import);
+    code = code != RF_EXIT_OK ? code : find_files(cli, &import->paths);
     code = code != RF_EXIT_OK ? code : rf_transfer_init(&import->transfer, cli, false);
     if (code != RF_EXIT_OK) {
-        rf_mem_free(import);
+        free_import(import);
         return code;
     }
-    import->transfer.input = import->input;
     import->request_bytes = SIZE_MAX;
-    import->is_feed = options.save_cursor != NULL;
-    import->has_cursor = import->is_feed && access(options.save_cursor, F_OK) == 0;
-    import->records.csv.key_field = options.key_field;
-    code = take_input(import);
+    import->document.form = &options.form;
+    import->copy =
+        (struct rf_import_copy){.transfer = &import->transfer,
+                                .table = options.table == NULL ? "default" : options.table,
+                                .cursor_file = options.save_cursor,
+                                .is_exact = options.exact,
+                                .goes_on = options.cursor != NULL,
+                                .seed = import->cursor.random,
+                                .is_feed = options.save_cursor != NULL};
+    code = take_files(import);
     rf_transfer_fini(&import->transfer);
+    warn_of_keys(import);
     print_rest(import, code);
-    if (import->input != STDIN_FILENO) {
-        close(import->input);
-    }
-    rf_records_fini(&import->records);
     code = code == RF_EXIT_OK && import->failed != 0 ? RF_EXIT_FAILED : code;
     if (code == RF_EXIT_OK && cli->json) {
         code = rf_cli_print_json(json_pack("{ss,sI,sI}", "title", "Done", "items",
                                            (json_int_t)import->transfer.items, "expired",
                                            (json_int_t)import->expired));
     }
-    rf_buf_fini(&import->text);
-    rf_buf_fini(&import->body);
-    rf_buf_fini(&import->record);
-    rf_buf_fini(&import->value);
-    rf_mem_free(import);
+    free_import(import);
     return code;
 }
 
 RF_COMMAND(
-    import, .name = "import", .words = {"[FILE]", 0, 1}, .asks = RF_ANY_NODE, .run = run_import,
-    .options = option_table, .takes = "table key-field cursor save-cursor",
+    import, .name = "import", .words = {"[FILE...]", 0, INT_MAX}, .asks = RF_ANY_NODE,
+    .run = run_import, .options = option_table,
+    .takes =
+        "table from key-field pad columns numbers literals backslashes exact cursor save-cursor",
     .help =
         "write the items of an export, `changes`, a JSON array or CSV; without FILE, of standard input",
     .example = "import --table carts carts.ndjson");

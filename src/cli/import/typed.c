@@ -1,0 +1,219 @@
+#include "cli/import/typed.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "cli/import/cells.h"
+#include "cli/items/plain.h"
+#include "cli/items/reader.h"
+#include "http/base64.h"
+#include "http/json.h"
+
+/* What stands between the quotes; empty for another type. */
+static struct rf_slice content_of(struct rf_slice value)
+{
+    return value.size >= 2 && value.data[0] == '"' ? rf_slice(value.data + 1, value.size - 2)
+                                                   : rf_slice(NULL, 0);
+}
+
+/* The value of an object's only member; empty: it has not just one. */
+static struct rf_slice only_member(struct rf_json json, struct rf_json_quoted *name)
+{
+    struct rf_json_quoted second;
+    if (!rf_json_read_object(&json) || !rf_json_next_member(&json, name)) {
+        return rf_slice(NULL, 0);
+    }
+    struct rf_slice value = rf_reader_value(&json);
+    return rf_json_next_member(&json, &second) ? rf_slice(NULL, 0) : value;
+}
+
+/* Appends the next value. False: it has a wrong form. */
+typedef bool put_fn(struct rf_json *json, struct rf_buf *to);
+
+static bool put_members(struct rf_json *json, put_fn *put, struct rf_buf *to)
+{
+    struct rf_json_quoted name = {0};
+    bool                  good = rf_json_read_object(json);
+    rf_buf_append_str(to, "{");
+    for (const char *before = "\""; good && rf_json_next_member(json, &name); before = ",\"") {
+        rf_buf_append_str(to, before);
+        rf_buf_append(to, name.raw.data, name.raw.size);
+        rf_buf_append_str(to, "\":");
+        good = put(json, to);
+    }
+    rf_buf_append_str(to, "}");
+    return good;
+}
+
+static bool put_elements(struct rf_json *json, put_fn *put, struct rf_buf *to)
+{
+    bool good = rf_json_read_array(json);
+    rf_buf_append_str(to, "[");
+    for (const char *before = ""; good && rf_json_next_element(json); before = ",") {
+        rf_buf_append_str(to, before);
+        good = put(json, to);
+    }
+    rf_buf_append_str(to, "]");
+    return good;
+}
+
+static bool put_same(struct rf_json *json, struct rf_buf *to)
+{
+    rf_buf_append_slice(to, rf_reader_value(json));
+    return true;
+}
+
+/* ---- DynamoDB ---- */
+
+static bool put_string(struct rf_json *json, struct rf_buf *to)
+{
+    return rf_json_peek(json) == RF_JSON_STRING && put_same(json, to);
+}
+
+static bool put_number(struct rf_json *json, struct rf_buf *to)
+{
+    return rf_cell_number(content_of(rf_reader_value(json)), to);
+}
+
+static bool put_attribute(struct rf_json *json, struct rf_buf *to)
+{
+    struct rf_json_quoted type = {0};
+    bool                  good = false;
+    if (!rf_json_read_object(json) || !rf_json_next_member(json, &type)) {
+        return false;
+    }
+    if (rf_json_equals(type, "S") || rf_json_equals(type, "B")) {
+        good = put_string(json, to);
+    } else if (rf_json_equals(type, "N")) {
+        good = put_number(json, to);
+    } else if (rf_json_equals(type, "BOOL")) {
+        good = rf_json_peek(json) == RF_JSON_BOOL && put_same(json, to);
+    } else if (rf_json_equals(type, "NULL")) {
+        good = rf_json_peek(json) == RF_JSON_BOOL;
+        rf_buf_append_str(to, "null");
+    } else if (rf_json_equals(type, "M")) {
+        good = put_members(json, put_attribute, to);
+    } else if (rf_json_equals(type, "L")) {
+        good = put_elements(json, put_attribute, to);
+    } else if (rf_json_equals(type, "SS") || rf_json_equals(type, "BS")) {
+        good = put_elements(json, put_string, to);
+    } else if (rf_json_equals(type, "NS")) {
+        good = put_elements(json, put_number, to);
+    }
+    return good && !rf_json_next_member(json, &type);
+}
+
+bool rf_typed_dynamodb(struct rf_slice record, struct rf_buf *to, bool *ret_is_deleted,
+                       char ret_why[RF_IMPORT_WHY])
+{
+    struct rf_json_quoted name = {0};
+    struct rf_slice       item = only_member(rf_reader_of(record), &name);
+    bool                  is_deleted = false;
+    if (item.size == 0 || !rf_json_equals(name, "Item")) {
+        bool is_incremental =
+            rf_plain_find(record, "/Metadata/WriteTimestampMicros", NULL).size != 0;
+        item = is_incremental ? rf_plain_member(record, "NewImage", NULL) : record;
+        is_deleted = item.size == 0;
+        item = is_deleted ? rf_plain_member(record, "Keys", NULL) : item;
+    }
+    struct rf_json json = rf_reader_of(item);
+    if (put_members(&json, put_attribute, to)) {
+        *ret_is_deleted = is_deleted;
+        return true;
+    }
+    size_t shown = json.at < 60 ? json.at : 60;
+    snprintf(
+        ret_why, RF_IMPORT_WHY,
+        "expected an attribute of DynamoDB, such as {\"S\":\"text\"} or {\"N\":\"5\"}, at the end of '%.*s'%s",
+        (int)shown, shown == 0 ? "" : (const char *)item.data + json.at - shown,
+        rf_plain_member(record, "Items", NULL).size != 0
+            ? "; pass the answer of a scan through jq '.Items[]'"
+            : "");
+    return false;
+}
+
+/* ---- MongoDB. A function that returns false has appended nothing. ---- */
+
+static bool put_text(struct rf_slice value, struct rf_buf *to)
+{
+    struct rf_json json = rf_reader_of(value);
+    return put_string(&json, to);
+}
+
+/* Even the relaxed form has milliseconds for a date before 1970. */
+static bool put_date(struct rf_slice value, struct rf_buf *to)
+{
+    struct rf_json json = rf_reader_of(content_of(rf_plain_member(value, "$numberLong", NULL)));
+    struct tm      day;
+    int64_t        ms = 0;
+    if (!rf_json_read_integer(&json, &ms) || !rf_json_end(&json)) {
+        return put_text(value, to);
+    }
+    time_t seconds = ms / 1000 - (ms % 1000 < 0);
+    if (gmtime_r(&seconds, &day) == NULL || day.tm_year < -1900 || day.tm_year > 9999 - 1900) {
+        return false;
+    }
+    rf_buf_printf(to, "\"%04d-%02d-%02dT%02d:%02d:%02d", day.tm_year + 1900, day.tm_mon + 1,
+                  day.tm_mday, day.tm_hour, day.tm_min, day.tm_sec);
+    if (ms % 1000 != 0) {
+        rf_buf_printf(to, ".%03d", (int)(ms - seconds * 1000));
+    }
+    rf_buf_append_str(to, "Z\"");
+    return true;
+}
+
+/* The subtype 4 is a UUID, which applications know by its digits. */
+static bool put_binary(struct rf_slice value, struct rf_buf *to)
+{
+    struct rf_slice base64 = rf_plain_member(value, "base64", NULL);
+    struct rf_slice subtype = content_of(rf_plain_member(value, "subType", NULL));
+    uint8_t         bytes[18];
+    size_t          size = 0;
+    if (!(rf_slice_is(subtype, "04") || rf_slice_is(subtype, "4")) ||
+        content_of(base64).size != 24 ||
+        !rf_ok(rf_base64_decode(content_of(base64), bytes, &size)) || size != 16) {
+        return put_text(base64, to);
+    }
+    rf_buf_append_str(to, "\"");
+    for (size_t i = 0; i < size; i++) {
+        rf_buf_printf(to, "%s%02x", i == 4 || i == 6 || i == 8 || i == 10 ? "-" : "", bytes[i]);
+    }
+    rf_buf_append_str(to, "\"");
+    return true;
+}
+
+static bool put_wrapped(struct rf_json_quoted type, struct rf_slice value, struct rf_buf *to)
+{
+    if (rf_json_equals(type, "$oid") || rf_json_equals(type, "$symbol") ||
+        rf_json_equals(type, "$uuid")) {
+        return put_text(value, to);
+    }
+    if (rf_json_equals(type, "$numberInt") || rf_json_equals(type, "$numberLong") ||
+        rf_json_equals(type, "$numberDouble") || rf_json_equals(type, "$numberDecimal")) {
+        return rf_cell_is_not_finite(content_of(value)) ? put_text(value, to)
+                                                        : rf_cell_number(content_of(value), to);
+    }
+    if (rf_json_equals(type, "$undefined")) {
+        rf_buf_append_str(to, "null");
+        return true;
+    }
+    return rf_json_equals(type, "$date") ? put_date(value, to)
+                                         : rf_json_equals(type, "$binary") && put_binary(value, to);
+}
+
+static bool put_extended(struct rf_json *json, struct rf_buf *to)
+{
+    struct rf_json_quoted type = {0};
+    if (rf_json_peek(json) != RF_JSON_OBJECT) {
+        return rf_json_peek(json) == RF_JSON_ARRAY ? put_elements(json, put_extended, to)
+                                                   : put_same(json, to);
+    }
+    struct rf_slice value = only_member(*json, &type); /* the reader skips what stays unread */
+    return (value.size != 0 && put_wrapped(type, value, to)) || put_members(json, put_extended, to);
+}
+
+void rf_typed_mongodb(struct rf_slice document, struct rf_buf *to)
+{
+    struct rf_json json = rf_reader_of(document);
+    (void)put_members(&json, put_extended, to);
+}
