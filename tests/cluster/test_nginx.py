@@ -1,5 +1,6 @@
 """etc/nginx.conf works with a real nginx, and repeats no write that a node may have performed."""
 import contextlib
+import json
 import os
 import subprocess
 
@@ -76,6 +77,8 @@ def test_waiting(shared, tmp_path):
     """A request that waits for a change may take longer than others, and is sent once."""
     with Proxy(shared) as proxy, balancer(shared, tmp_path, [proxy.url] * 3, timeout="1s") as front:
         assert front.get("waiting", wait="2s", after="none").status_code == 304 and len(proxy.requests) == 1
+        cursor = json.loads(shared.ask(shared.nodes[0], "changes", "--once", "--prefix", "quiet").splitlines()[-1])["cursor"]
+        assert front.request("POST", "/api/v1/tables/default/changes", json={"cursor": cursor, "prefix": "quiet", "wait": "2s"}).ok
 
 
 def test_certificates_are_checked(shared, tmp_path):
