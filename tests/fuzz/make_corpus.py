@@ -31,6 +31,9 @@ seeds("entry", b"\0" + struct.pack("<IHH17Q3Q", 0, 1, 1, *[7] * 17, 7, 5, 1), b"
 seeds("s3_xml", "<Error><Code>PermanentRedirect</Code><Message>a &amp; b</Message><Region>eu-west-1</Region></Error>",
       "<?xml version='1.0'?><ListBucketResult><IsTruncated>true</IsTruncated><Contents><Key>a/b</Key><Size>7</Size></Contents>"
       "<Contents><Size>0</Size><Key/></Contents><NextContinuationToken>t</NextContinuationToken></ListBucketResult>")
+seeds("feed_cursor", '{"table":"6ce5b2d6b0a0f1c3","prefix":"","time":7,"members":{}}',
+      '{"table":"a","members":{"5c83aa0000b7e11d":["",5]},"regions":"AQ","stage":2,"next":[["",6]],"place":"aw","next_time":9}',
+      '{"listed":"a","members":{"5c83aa0000b7e11d":["",5]},"stage":3,"rights":"0000000000000001","given":1,"listings":2}')
 seeds("item", b"\0key=a&consistency=strong&r=2&table=t&explain=true",
       b"\1table=t\0{\"key\":\"k\\u0000\",\"value\":\"AP8=\",\"ttl\":60,\"w\":2,\"timestamp\":1700000000000}",
       b"\1\0{\"key_b64\":\"/wA=\",\"value\":\"\",\"a/b~c\":[[[]]]}", b"\2key_b64=YQ==&w=1&timestamp=5",
