@@ -88,7 +88,7 @@ func (r *response) takeSuccess(asked *request) bool {
 		return has.Results != nil
 	case "items":
 		return bool(has.Items)
-	case "log":
+	case "changes":
 		return bool(has.Changes)
 	case "ring":
 		return bool(has.Nodes)
@@ -126,7 +126,7 @@ func (r *response) rank() int {
 		switch r.problem.Code {
 		case "":
 			return ofGateway
-		case "RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT":
+		case "RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT", noRoute:
 			return outOfService
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -50,10 +49,13 @@ func (c *cluster) send(ctx context.Context, r request) (*response, error) {
 	if c.config.Traceparent != nil {
 		r.traceparent = c.config.Traceparent(ctx)
 	}
+	if r.ofFeed {
+		r.tooOld = map[string]bool{}
+	}
 	c.hedges.add(0.01)
 	c.retries.add(0.1)
 	one := &call{cluster: c, ctx: ctx, r: &r, began: thisMoment(), delay: pollDelay, ended: make(chan *try, 2), over: make(chan struct{}),
-		triesLeft: least(c.config.Tries, either(r.tries, c.config.Tries)), retryDue: time.Now(), why: errNoURL}
+		triesLeft: c.config.Tries, retryDue: time.Now(), why: errNoURL}
 	if r.wait == 0 {
 		one.delay = c.latencies.delay(kindOf(&r))
 	}
@@ -167,7 +169,7 @@ func (c *call) check(node string) {
 		return
 	}
 	patience := promptProbe
-	if c.r.wait != 0 || c.r.ofFeed {
+	if c.r.wait != 0 {
 		patience = pollPatience
 	}
 	c.nodes.check(node, c.nodes.choose(c.urlsFor(c.r), node), c.r, patience)
@@ -185,9 +187,6 @@ func (c *call) start(node string, hasToken bool) time.Duration {
 		case <-c.over:
 		}
 	}()
-	if c.r.ofFeed { // a node that is cut off answers promptly that all others are down
-		c.check(node)
-	}
 	return c.delay
 }
 
@@ -230,10 +229,12 @@ func (c *call) isFinal(answer *response, took time.Duration) bool {
 	case answer.isUnchanged(): // if that comes early, the node stops, and so it does not wait
 		return c.triesLeft == 0 || took >= c.r.wait/2
 	case answer.problem == nil:
-		return c.r.ofFeed || answer.outage == nil
+		return answer.outage == nil
 	}
-	return !answer.problem.Retryable || (c.r.ofFeed && strings.HasSuffix(c.r.path, "/log") && answer.status >= 500 && answer.rank() == ofNode)
+	return !answer.problem.Retryable && !c.isTooOld(answer)
 }
+
+func (c *call) isTooOld(answer *response) bool { return c.r.ofFeed && answer.trouble().Code == noRoute }
 
 func (c *call) learn(winner *try) {
 	node := c.nodes.at(winner.node)
@@ -261,6 +262,12 @@ func (c *call) fail(failed *try) {
 		c.best = answer
 	}
 	c.inDoubt = c.inDoubt || answer.trouble().WriteOutcome == "unknown"
+	if c.isTooOld(answer) { // the node is well, and this costs no try
+		if c.r.tooOld[failed.node] = true; !c.refused {
+			c.triesLeft++
+		}
+		return
+	}
 	rest := randomBelow(firstPause << least(c.failures, 7))
 	if c.failures++; answer.status == 429 {
 		seconds, _ := strconv.ParseUint(answer.header.Get("Retry-After"), 10, 16)

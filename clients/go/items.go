@@ -92,14 +92,12 @@ func (w *wireItem) written(key string, value []byte) *Item {
 // wireOp is the body of a write, or an operation of a batch.
 type wireOp struct {
 	wireKey
-	Op          string  `json:"op,omitempty"`
-	Table       string  `json:"table,omitempty"`
-	Value       *[]byte `json:"value,omitempty"`
-	TTL         int64   `json:"ttl,omitempty"`
-	Context     string  `json:"context,omitempty"`
-	W           int     `json:"w,omitempty"`
-	R           int     `json:"r,omitempty"`
-	Consistency string  `json:"consistency,omitempty"`
+	Op      string  `json:"op,omitempty"`
+	Table   string  `json:"table,omitempty"`
+	Value   *[]byte `json:"value,omitempty"`
+	TTL     int64   `json:"ttl,omitempty"`
+	Context string  `json:"context,omitempty"`
+	W       int     `json:"w,omitempty"`
 }
 
 // valueOf keeps nil from becoming null.

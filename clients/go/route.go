@@ -19,15 +19,14 @@ const (
 )
 
 type member struct {
-	ID, Name, State, Region, Client string
-	Alive                           bool
+	Name, State, Region, Client string
+	Alive                       bool
 }
 
 type ring struct {
 	Region    string // of the node that has answered
 	LocalTo   string `json:"local_to"`
 	Nodes     []member
-	N         int
 	HashSeed  string  `json:"hash_seed"`
 	Tokens    [][]any // a position in hex, and the index of its node
 	Replicas  [][]int

@@ -10,7 +10,8 @@
 
 /** A success has one of these members, by the last part of its path.
  * @type {Record<string, string[]>} */
-const MEMBERS = { item: ["version", "context", "siblings"], batch: ["results"], items: ["items"], log: ["changes"], ring: ["nodes"], admin: ["state"] };
+const MEMBERS = { item: ["version", "context", "siblings"], batch: ["results"], items: ["items"], changes: ["changes"], ring: ["nodes"], admin: ["state"] };
+const EXCUSES = ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT", "RF-ROUTE-NOT-FOUND"];
 
 /** @param {string} text */
 function objectOf(text) {
@@ -37,9 +38,9 @@ export function answerOf({ method, path, waitMs }, status, headers, content) {
   return { status, headers, body: page, failed: true };
 }
 
-/** How much a failure explains: a gateway's page least, and then a node that is out of service.
+/** How much a failure explains: a gateway's page least, and then a node that is out of service or too old.
  * @param {Answer} answer */
-export const rankOf = ({ body, failed }) => (failed && !body.code ? 0 : ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT"].includes(body.code ?? "") ? 1 : 2);
+export const rankOf = ({ body, failed }) => (failed && !body.code ? 0 : EXCUSES.includes(body.code ?? "") ? 1 : 2);
 
 /** A node that is cut off from its peers answers a batch with 200, too.
  * @param {Answer} answer */

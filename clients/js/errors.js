@@ -1,6 +1,6 @@
 // The errors of the client. ringfort.d.ts says what each one means.
 
-/** @typedef {{ code?: string, detail?: string, write_outcome?: string, retryable?: boolean, errors?: unknown }} Problem */
+/** @typedef {{ code?: string, detail?: string, reason?: string, write_outcome?: string, retryable?: boolean, errors?: unknown }} Problem */
 
 /** The text for a message: without tokens, and with escapes for the characters that a terminal would obey.
  * @param {string} text */
@@ -26,7 +26,11 @@ export class RingfortError extends Error {
 
 export class Conflict extends RingfortError {}
 
-export class Refused extends RingfortError {}
+export class Refused extends RingfortError {
+  get reason() {
+    return this.problem.reason;
+  }
+}
 
 export class Locked extends RingfortError {}
 

@@ -151,7 +151,10 @@ export class RingfortError extends Error {
 export class Conflict extends RingfortError {}
 
 /** An update does not fit the item's present value: a test has failed, or a number would pass its bound. */
-export class Refused extends RingfortError {}
+export class Refused extends RingfortError {
+  /** Older nodes and custom plugins give none. */
+  readonly reason?: "bound" | "test" | "missing" | "data";
+}
 
 /** Somebody else has the lock. */
 export class Locked extends RingfortError {}
@@ -207,7 +210,8 @@ export class Client {
   /** Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay. */
   deletePrefix(prefix: Key, options?: { table?: string; signal?: Signal }): Promise<number>;
   /** The last state of every key that changes, at least once. Without a `cursor`, or when the nodes' logs no longer reach back to it, the table is
-   * listed first. Once it has begun, it waits out any outage. With `follow: false` it ends with a cursor when all changes so far have come. */
+   * listed first. Once it has begun, it waits out any outage, and says why in a `RingfortWarning`. With `follow: false` it ends with a cursor when
+   * all changes so far have come, or with the error of an outage. */
   changes(options?: { table?: string; prefix?: Key; cursor?: string; follow?: boolean; signal?: Signal }): AsyncGenerator<Change, void>;
   /** Holds a lock while `work` runs, and renews it. Throws LockLost afterwards if that has failed. When this process dies, the lock is free again
    * after `ttl` seconds (default: 30), or the table's `max_ttl` if that is less.

@@ -7,7 +7,7 @@ import { answerOf, rankOf, refusesKey } from "./answers.js";
 import { Call } from "./call.js";
 import { Moment } from "./clock.js";
 import { Conflict, RingfortError, SiblingsError, errorOf, printable } from "./errors.js";
-import { Feed } from "./feed.js";
+import { readFeed } from "./feed.js";
 import { parseJson, refuseInexact, toJson } from "./json.js";
 import { holdLock } from "./lock.js";
 import { Nodes } from "./nodes.js";
@@ -344,7 +344,7 @@ export class Client {
       hedging: this.hedging,
       readSockets,
       isClosed: () => this.closed,
-      tries: Math.min(this.tries, request.tries ?? Infinity),
+      tries: this.tries,
       timeout: this.timeout,
     }).run();
   }
@@ -400,9 +400,9 @@ export class Client {
   }
 
   /** To any node that may serve the table. */
-  async #ofTable(table, request) {
+  async #ofTable(table, request, first) {
     await this.#meetTable(table, request);
-    return this.#send({ ...request, tables: [table] });
+    return this.#send({ ...request, tables: [table] }, first);
   }
 
   /** Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one. */
@@ -655,14 +655,13 @@ export class Client {
   async *changes(options) {
     const { table, prefix, cursor, follow = true, signal, ...others } = optionsOf("changes", options);
     warnOfOthers("changes", others);
-    const bytes = toBytes(wellFormed(prefix ?? ""));
     const cluster = {
-      send: (request) => this.#checked(this.#ofTable(table ?? this.table, { ...request, key: bytes, isOfFeed: true, signal })),
-      takeRing: (ring) => this.route && this.#takeMembers(ring),
+      send: (request, first) => this.#ofTable(table ?? this.table, request, first),
       isClosed: () => this.closed,
+      warn: (text) => process.emitWarning(printable(text), "RingfortWarning"),
       itemOf,
     };
-    yield* new Feed(cluster, { table: table ?? this.table, prefix: bytes, prefixText: bytes.toString("base64url"), cursor, follow: flagOf(follow), signal });
+    yield* readFeed(cluster, { table: table ?? this.table, prefix: toBytes(wellFormed(prefix ?? "")), cursor, follow: flagOf(follow), signal });
   }
 
   async lock(key, work, options) {

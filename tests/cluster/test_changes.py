@@ -1,13 +1,15 @@
-"""The rules of the change feed (docs/changes.md), for the command line and all clients at once."""
+"""The change feed through the command line and all clients at once. The rules F1 to F9 are in src/server/api/feed/README.md."""
 import base64
 import itertools
-import json
 import time
 
 import pytest
+import ringfort
+from harness.clients import options, run
 from harness.cluster import Cluster, until
+from harness.drivers import Driver
 from harness.feeds import Readers, listed
-from harness.proxy import Answer, Request, problem
+from harness.proxy import Request, problem
 from harness.settings import NO_CHANGE_LOG, SHORT_TIMEOUT
 from harness.tables import make_table
 
@@ -15,6 +17,7 @@ pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
 NUMBERS = itertools.count()
 GRACE_S = 8  # the least that SHORT_TIMEOUT allows
 DOWN = problem(503, "RF-QUORUM-UNAVAILABLE", retryable=True)
+TOO_OLD = problem(404, "RF-ROUTE-NOT-FOUND")  # as a node of 0.3.0 answers
 
 
 @pytest.fixture(scope="module")
@@ -33,14 +36,6 @@ def put(cluster, table, items, **members):
     for key, value in items.items():
         until(lambda key=key, value=value: cluster.nodes[0].put(key, value, table=table, **members), "it is stored")
     return items
-
-
-def as_missing(request, is_missed):
-    """The answer to a batch, in which these reads find nothing."""
-    answer = request.forward()
-    body, missing = json.loads(answer.body), {"status": 404, "body": {"code": "RF-ITEM-NOT-FOUND", "detail": "no such item"}}
-    body["results"] = [missing if is_missed(read) else result for read, result in zip(json.loads(request.body)["operations"], body["results"], strict=True)]
-    return Answer(200, json.dumps(body).encode())
 
 
 def test_a_listing_then_changes_and_a_cursor_for_any_reader(four):
@@ -94,46 +89,14 @@ def test_values_are_those_of_reads(four, plugin, options, merged):
         assert not any("context" in line for line in readers[0].lines())
 
 
-def test_a_row_of_one_replica_is_found(four):
-    """F3. The proxy stands for a quorum that lacks the row."""
-    table = new_table(four)
-    with Readers(four, table, proxies=True) as readers:
-        readers.follow_rule(lambda _: lambda request: as_missing(request, lambda read: read.get("r") != 3) if request.route == "batch" else request.forward())
-        readers.start()
-        readers.have({})
-        readers.have(put(four, table, {"k": b"1"}, w=1))
-
-
-def test_a_key_that_a_read_has_missed_is_read_again(four):
-    """F4. The first record comes alone, and its read finds nothing."""
-    table, members = new_table(four, "replication: {n: 4}"), [node.name for node in four.nodes]
-
-    def make_rule(reader):
-        def rule(request):
-            has_missed = any(line.get("deleted") for line in reader.lines())
-            if request.route == "log" and request.query["member"] != members[0] and not has_missed:
-                return DOWN
-            return as_missing(request, lambda _: not has_missed) if request.route == "batch" else request.forward()
-        return rule
-    with Readers(four, table, proxies=True) as readers:
-        readers.start()
-        readers.have({})
-        readers.follow_rule(make_rule)
-        readers.pass_rounds()
-        readers.have(put(four, table, {"k": b"1"}, w=4))
-        readers.pass_rounds()
-        for reader in readers:  # the last three records need one read
-            assert sum(request.route == "batch" for request in reader.proxy.requests) <= 3 and sum("key" in line for line in reader.lines()) == 2
-
-
 def test_no_cursor_passes_a_change(four):
-    """F5: a write behind the listing's back, and a kill while a read is under way."""
+    """F5: a write behind the listing's back, and answers that are lost before a kill."""
     table = new_table(four)
 
     def write_during_listing(reader):
         def rule(request):
             answer = request.forward()
-            if request.route == "items":
+            if b'"listing":"end"' in answer.body:
                 put(four, table, {reader.name: b"1"}, w=3)
             return answer
         return rule
@@ -142,10 +105,12 @@ def test_no_cursor_passes_a_change(four):
         readers.start()
         items = {reader.name: b"1" for reader in readers}
         readers.have(items)
-        readers.pass_rounds()
-        readers.follow_rule(lambda _: lambda request: DOWN if request.route == "batch" else request.forward())
+        assert all(reader.lines().index({"listing": "end"}) < ["cursor" in line for line in reader.lines()].index(True) for reader in readers)
+        readers.kill()
         items |= put(four, table, {"late": b"2"}, w=3)
-        readers.until(lambda reader: sum(b"late" in request.body for request in reader.proxy.requests) >= 3, "it tries to read")
+        readers.follow_rule(lambda _: lambda request: request.forward() and DOWN)
+        readers.start()
+        readers.until(lambda reader: "RF-QUORUM-UNAVAILABLE" in reader.said(), "it says why it waits")
         readers.kill()
         readers.follow_rule(lambda _: Request.forward)
         readers.start()
@@ -153,7 +118,7 @@ def test_no_cursor_passes_a_change(four):
 
 
 def test_large_values_and_many_keys(four):
-    """The answers of a batch have a limit, and so has a page of the log."""
+    """An answer has a limit, and so has a page of the log."""
     table = new_table(four)
     with Readers(four, table) as readers:
         readers.start()
@@ -180,7 +145,7 @@ def test_a_join_and_a_leave(cluster):
     """F6 and F7. Each row has one replica, so only one log names it."""
     table = new_table(cluster, "replication: {n: 1}", f"tombstone_grace: {GRACE_S}s")
     old = put(cluster, table, {f"old{i}": b"1" for i in range(40)})
-    with Readers(cluster, table, proxies=True) as readers:
+    with Readers(cluster, table) as readers:
         readers.start()
         readers.have(old)
         wait_out_grace()
@@ -190,21 +155,19 @@ def test_a_join_and_a_leave(cluster):
         items = old | put(cluster, table, {f"new{i}": b"2" for i in range(40)})
         readers.start()
         readers.have(items)
-        readers.pass_rounds()
+        readers.pass_now()
         for reader in readers:
             assert not any(line.get("key", "").startswith("old") for line in reader.lines()[n_lines[reader.name]:]), "copies are no changes"
 
-        readers.follow_rule(lambda _: lambda request: DOWN if request.query.get("member") == newcomer.name else request.forward())
-        readers.pass_rounds()
-        items |= put(cluster, table, {f"unread{i}": b"3" for i in range(40)})
-        wait_out_grace()
-        readers.until(lambda reader: len(old) * 2 < len(reader.mirror()) < len(items), "one log is not read")
-        readers.pass_cursor()
         readers.kill()
+        items |= put(cluster, table, {f"unread{i}": b"3" for i in range(40)})
+        for i in range(20):
+            assert newcomer.delete(f"new{i}", table=table).ok and items.pop(f"new{i}")
+        wait_out_grace()
         cluster.remove(newcomer)
         readers.start()
         readers.have(items)
-        assert readers.n_listings() == {1}
+        assert readers.n_listings() == {2}, "deletes that only the newcomer has logged may be purged by now"
 
 
 @pytest.mark.settings({"cluster.dead_after": "6s"})
@@ -248,14 +211,49 @@ def has_old_log(node):
     return any(int(path.stem[4:], 16) >> 32 < generation - 1 for path in (node.dir / "data/wal").glob("*.wal"))
 
 
-def test_a_member_without_a_log_is_named(cluster):
-    """F9. The proxy stands for an earlier release."""
-    with Readers(cluster, "default", proxies=True) as readers:
-        readers.follow_rule(lambda _: lambda request: problem(404, "RF-ROUTE-NOT-FOUND") if request.query.get("member") == "n3" else request.forward())
+def test_a_node_without_the_route(four):
+    """That is an error at the start. Later it is an outage, as behind a load balancer during an upgrade."""
+    table = new_table(four)
+    with Readers(four, table, proxies=True) as readers:
+        readers.follow_rule(lambda _: lambda _: TOO_OLD)
         readers.start()
-        readers.until(lambda reader: "n3" in reader.failure() and "release" in reader.failure(), "it names n3")
+        readers.until(lambda reader: "needs a node of release 0.4.0" in reader.failure(), "it names the release")
         readers.kill()
-        readers.follow_rule(lambda _: Request.forward)
+        readers.follow_rule(lambda reader: lambda request: TOO_OLD if b"cursor" in request.body and "0.4.0" not in reader.said() else request.forward())
+        readers.start()
+        readers.have(put(four, table, {"k": b"1"}))
+        readers.kill()
+        readers.follow_rule(lambda _: lambda _: TOO_OLD)
+        for reader in readers:
+            reader.urls.append(four.nodes[0].url)
+        readers.start()
+        readers.have(put(four, table, {"k": b"2"}))
+
+
+def test_a_prefix_outside_the_role_gets_one_warning(four):
+    table, node = new_table(four), four.nodes[0]
+    assert node.request("PUT", "/admin/v1/roles/ann", json={"tables": [table], "prefixes": ["ann/"], "allow": ["read"]}).ok
+    bearer = {"authorization": "Bearer " + node.request("POST", "/admin/v1/tokens", json={"id": "ann", "role": "ann"}).json()["token"]}
+    warning = node.request("POST", f"/api/v1/tables/{table}/changes", json={"prefix": "bob/"}, headers=bearer).json()["warning"]
+    with Readers(four, table, proxies=True) as readers:
+        readers.follow_rule(lambda _: lambda request: request.headers.update(bearer) or request.forward())
+        readers.start(prefix="bob/")
+        readers.have({})
+        readers.until(lambda reader: reader.said().count(warning) == 1, "it warns")
+
+
+def test_a_malformed_cursor_is_a_wrong_argument(four):
+    with ringfort.Client(**options(four)) as store, pytest.raises(ValueError, match="the cursor is not"):
+        next(store.changes("1abc"))
+    assert run(four, 'await store.changes({ cursor: "1abc" }).next().catch((error) => show(error.name));') == ["TypeError"]
+    with Driver("go", four) as store:
+        store.begin("changes", cursor="1abc")
+        until(lambda: "the cursor is not" in str(store.lines + store.errors), "it fails")
+
+
+def test_a_member_without_a_log_is_named(cluster):
+    """F9."""
+    with Readers(cluster, "default") as readers:
         second = cluster.nodes[1]
         second.stop()
         second.configure(NO_CHANGE_LOG)

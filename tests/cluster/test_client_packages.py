@@ -122,3 +122,11 @@ def test_the_asynchronous_client(site, library):
             assert [item async for item in store.watch("a/1", timeout=0.2)] == [None]
             assert await store.drop_table(library.__name__)
     asyncio.run(main()) if library is asyncio else trio.run(main)
+
+
+def test_a_refusal_has_its_reason(site):
+    """The Go client's README shows the same."""
+    with ringfort.Client(**options(site)) as store, pytest.raises(ringfort.Refused) as refused:
+        store.incr("no stock", -1, min=0)
+    assert refused.value.reason == "bound"
+    assert run(site, 'await store.incr("no stock", -1, { min: 0 }).catch((error) => show(error.reason));') == ["bound"]

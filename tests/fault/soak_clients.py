@@ -1,4 +1,5 @@
-"""`./dev soak clients`: the clients and the command line of the last release work with these nodes, and these work with its nodes.
+"""`./dev soak clients`: the clients and the command line of the last release work with these nodes, and these work with its nodes,
+except that `changes` asks for a newer one.
 RINGFORT_OLD_BIN is build/release/bin within the sources of that release."""
 import json
 import os
@@ -14,6 +15,7 @@ from harness.proxy import Proxy
 from harness.transfer import environment, lines, values_in
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
+NEEDS_NEWER = "needs a node of release 0.4.0"
 
 
 class DriverOf(Driver):
@@ -40,11 +42,14 @@ def check_items(store, node, key):
     assert store("get", key=key) == "8" and store("delete", key=key) is None and node.value(key, consistency="strong") is None
 
 
-def check_library(store, key):
+def check_library(store, key, has_feed):
     assert store("batch", key=key, value="a") == ["", "RF-ITEM-NOT-FOUND"] and store("append", key=key, value="b") == "ab"
     assert store("items", prefix=key) == [key] and store("watch", key=key, timeout=2) == ["ab"]
     store.begin("changes", prefix=key, once=True)
-    assert key in [line.get("key") for line in iter(store.take, {"result": None})]
+    if has_feed:
+        assert key in [line.get("key") for line in iter(store.take, {"result": None})]
+    else:
+        assert NEEDS_NEWER in store.take()["text"]
     assert "fence" in store.ask("lock", key=f"lock-{key}", ttl=60) and "result" in store.ask()
     assert store("delete_prefix", prefix=key) == 1
     assert store("create_table", name=key, settings={}) and store("drop_table", name=key)
@@ -56,7 +61,9 @@ def check_commands(programs, cluster):
                               stdout=subprocess.PIPE, timeout=120, check=True).stdout
     run("import", stdin=lines({"moved": "1"}))
     assert values_in(run("export", "--prefix", "moved")) == {"moved": "1"} and run("ls", "--prefix", "moved") == "moved\n"
-    assert run("watch", "moved", "--limit", "1") == "put\tmoved\t1\n" and '"moved"' in run("changes", "--once")
+    assert run("watch", "moved", "--limit", "1") == "put\tmoved\t1\n"
+    feed = subprocess.run([programs / "ringfort", "changes", "--once"], env=environment(cluster), text=True, capture_output=True, timeout=120, check=False)
+    assert (feed.returncode == 0 and '"moved"' in feed.stdout) if cluster.programs == BIN else (feed.returncode == 1 and NEEDS_NEWER in feed.stderr), feed
     assert "n4" in run("status") and "default" in run("table", "ls")
     run("backup", "create", "--to", cluster.dir / "backup")
 
@@ -83,7 +90,7 @@ def check(sources, programs, cluster):
         with client(name) as store:
             check_items(store, node, f"of-{name}")
             if name != "cli":
-                check_library(store, f"of-{name}")
+                check_library(store, f"of-{name}", has_feed=cluster.programs == BIN)
         with Proxy(cluster) as proxy, client(name, urls=[proxy.url]) as store:
             lose_a_success(proxy)
             line = store.ask("incr", key=f"once-{name}", by=1)

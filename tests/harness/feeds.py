@@ -34,7 +34,7 @@ class Reader:
 
     def __init__(self, name, cluster, table, urls):
         self.name, self.cluster, self.table, self.urls = name, cluster, table, urls
-        self.saved, self.printer = [], None
+        self.saved, self.printer, self.programs = [], None, BIN
 
     def start(self, **more):
         cursor = self.saved[-1]["cursor"] if self.saved else ""
@@ -42,9 +42,10 @@ class Reader:
             file = self.cluster.dir / f"cursor-{self.table}"
             file.write_text(cursor)
             words = [word for name, value in more.items() for word in ([f"--{name}"] if value is True else [f"--{name}", value])]
-            self.printer = Printer([BIN / "ringfort", "changes", "--table", self.table, "--cursor-file", file, *words], environment(self.cluster, self.urls))
+            self.printer = Printer([self.programs / "ringfort", "changes", "--table", self.table, "--cursor-file", file, *words],
+                                   environment(self.cluster, self.urls))
         else:
-            self.printer = Driver(self.name, self.cluster, urls=self.urls, table=self.table, timeout=60)
+            self.printer = Driver(self.name, self.cluster, urls=self.urls, table=self.table, timeout=600)
             self.printer.begin("changes", cursor=cursor, **more)
 
     def kill(self):
@@ -87,11 +88,14 @@ class Reader:
     def time(self):
         return max((line.get("time", 0) for line in self.lines()), default=0)
 
+    def said(self):
+        return "".join(self.printer.errors)
+
     def failure(self):
         """Its message, once it has ended with an error."""
         if self.name == "cli":
-            return "".join(self.printer.errors) if self.printer.has_ended() and self.printer.process.wait() else ""
-        return "".join(line.get("text", "") for line in self.printer.lines) + "".join(self.printer.errors)
+            return self.said() if self.printer.has_ended() and self.printer.process.wait() else ""
+        return "".join(line.get("text", "") for line in self.printer.lines) + (self.said() if self.printer.has_ended() else "")
 
 
 class Readers(list):
@@ -136,15 +140,6 @@ class Readers(list):
     def pass_now(self):
         now_ms = time.time() * 1000
         self.until(lambda reader: reader.time() > now_ms, "it has caught up")
-
-    def pass_cursor(self):
-        before = {reader.name: len(reader.lines()) for reader in self}
-        self.until(lambda reader: any("cursor" in line for line in reader.lines()[before[reader.name]:]), "another cursor")
-
-    def pass_rounds(self):
-        """Until each proxy has seen a whole round that has begun after now."""
-        before = {reader.name: len(reader.proxy.requests) for reader in self}
-        self.until(lambda reader: sum(one.query.get("member") == "n1" for one in reader.proxy.requests[before[reader.name]:]) >= 3, "more rounds")
 
     def n_listings(self):
         return {reader.n_listings() for reader in self}

@@ -54,6 +54,7 @@ class Call:
     _retry_due = 0.0  # infinite while no try has to be replaced
     _n_failures, _rank = 0, PAGE
     _in_doubt = _has_hedged = _is_owed_token = _is_large = False
+    _too_old: tuple[str, ...] = ()  # URLs whose nodes lack the route
     _best: Response | None = None
     _error: TransportError | None = None
 
@@ -62,7 +63,7 @@ class Call:
         self._client, self._nodes, self._pool, self._request = client, client._nodes, pool, request
         self._deadline, self._began = min(deadline, request.deadline), Moment()
         self._pace = self._nodes.paces[request.kind]
-        self._left = min(client._tries, request.tries or client._tries)
+        self._left = client._tries
         self._nodes.hedges.earn()
         self._nodes.retries.earn()
 
@@ -102,13 +103,13 @@ class Call:
     # ---- Beginning tries
 
     def _may_go_on(self) -> bool:
-        if self._in_doubt and self._request.method != "GET" and (self._request.once or self._began.age() > REPEAT_S):
+        if self._in_doubt and self._request.is_write and (self._request.once or self._began.age() > REPEAT_S):
             return False
-        return self._left > 0
+        return self._left > 0 and not (self._too_old and set(self._too_old).issuperset(self._client._routes.urls_for(self._request)))
 
     def _free_urls(self) -> list[str]:
         """Where another try may go now."""
-        urls = self._client._routes.urls_for(self._request)
+        urls = [url for url in self._client._routes.urls_for(self._request) if url not in self._too_old]
         if not self.open:
             return urls
         if any(one.is_sent for one in self.open) and (not self._request.may_overlap or self._began.age() > REPEAT_S):
@@ -211,8 +212,6 @@ class Call:
                 self._probe(url)
         for url in routes.unplaced(request.table):
             self._probe(url, Request("GET", "/api/v1/ring"))
-        if request.is_of_feed:  # a node that is cut off would show it an empty cluster for ever
-            self._probe(self.open[-1].url)
 
     def _probe(self, url: str, question: Request | None = None) -> None:
         if self._client._closed or not self._client._routes.has_choice() or not self._nodes.begin_probe(url):
@@ -243,15 +242,19 @@ class Call:
             return None
         is_of_node, took_s, response.url = judge(request, response), time.monotonic() - one.began, one.url
         code, is_final = response.body.get("code"), self._is_final(response, took_s)
+        if request.is_of_feed and code == "RF-ROUTE-NOT-FOUND":  # the node is well, and this costs no try
+            self._keep(response, EXCUSE)
+            self._too_old, self._left, self._retry_due = (*self._too_old, one.url), self._left + 1, 0
+            return None
         is_agreed = code in AGREED and request.needs_agreement and "Idempotency-Key" in request.headers
-        speaks_for_all = response.status_code < 400 or request.method == "GET" or is_agreed or code == "RF-STAMP-PASSED"
+        speaks_for_all = response.status_code < 400 or not request.is_write or is_agreed or code == "RF-STAMP-PASSED"
         if is_final and is_of_node and (speaks_for_all or not any(other.is_sent for other in self.open)):
             # A late answer is usual only if another node had the chance to be faster.
             if not request.wait_s and not self._is_large and (took_s <= self._pace.delay or self._has_hedged or request.is_long):
                 self._pace.note(took_s)
             if self.open:
                 self._win(one)
-            response.in_doubt = self._in_doubt and not is_agreed and request.method != "GET"
+            response.in_doubt = self._in_doubt and not is_agreed and request.is_write
             return response
         self._keep(response, REFUSAL if is_final else PAGE if not is_of_node else EXCUSE if code in OUT_OF_SERVICE else FAILURE)
         if response.status_code != 429 and not (is_final and is_of_node):
@@ -263,8 +266,6 @@ class Call:
     def _is_final(self, response: Response, took_s: float) -> bool:
         if response.status_code == 304:  # if it comes early, the node stops, and so it does not wait
             return self._left == 0 or took_s >= self._request.wait_s / 2
-        if self._request.is_of_feed and response.status_code in (200, 504):  # it goes on without a member that is silent
-            return True
         return not response.body.get("retryable") and not _is_outage(response)
 
     def _keep(self, response: Response, rank: int) -> None:
@@ -292,10 +293,10 @@ class Call:
     def _give_up(self) -> Response:
         if self._best is None:
             raise self._no_answer(Error, self._error) from self._error
-        self._best.in_doubt = self._in_doubt and self._request.method != "GET"
+        self._best.in_doubt = self._in_doubt and self._request.is_write
         return self._best
 
     def _no_answer(self, kind: type[Error], why: object) -> Error:
-        is_write, in_doubt = self._request.method != "GET", self._in_doubt or any(one.is_sent for one in self.open)
+        is_write, in_doubt = self._request.is_write, self._in_doubt or any(one.is_sent for one in self.open)
         outcome = "unknown" if is_write and in_doubt else "not_applied" if is_write or self._request.prepares_write else None
         return kind(0, _some(detail=f"no node answers: {why}", write_outcome=outcome))

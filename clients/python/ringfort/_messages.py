@@ -17,7 +17,7 @@ Value = Union[str, bytes, bytearray, memoryview]  # text is stored as UTF-8
 T = TypeVar("T")
 Steps = Generator[Union["Request", "Pause"], Response, T]  # what a method needs done; `Client` and `AsyncClient` carry it out
 # By the end of a route's path: a node's successful answer has one of these members.
-MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "log": ("changes",), "ring": ("nodes",)}
+MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "changes": ("changes",), "ring": ("nodes",)}
 
 
 class Pause(NamedTuple):
@@ -57,6 +57,11 @@ class Conflict(Error):
 
 class Refused(Error):
     """An update does not fit the item's present value: a test has failed, or a number would pass its bound."""
+
+    @property
+    def reason(self) -> str | None:
+        """One of "bound", "test", "missing" and "data". Older nodes and custom plugins give none."""
+        return self.problem.get("reason")
 
 
 class Locked(Error):
@@ -131,15 +136,18 @@ class Request:
     is_repeatable: bool = False  # it does no harm twice, whatever its method
     goes_alone: bool = False  # but not twice at the same time
     is_long: bool = False  # a node that is well may take long for it
-    is_of_feed: bool = False
+    is_of_feed: bool = False  # it only reads, and nodes before 0.4.0 lack its route
     deadline: float = math.inf  # by the monotonic clock, beside that of the call
-    tries: int | None = None  # at most; default: the client's
-    timeout: float = math.inf  # likewise
+    timeout: float = math.inf  # at most; default: the client's
+
+    @property
+    def is_write(self) -> bool:
+        return self.method != "GET" and not self.is_of_feed
 
     @property
     def once(self) -> bool:
         """Is it a write without an idempotency key? If it may have succeeded, a second one would count twice, or fail its condition."""
-        return self.method != "GET" and not self.is_repeatable and "Idempotency-Key" not in self.headers
+        return self.is_write and not self.is_repeatable and "Idempotency-Key" not in self.headers
 
     @property
     def may_overlap(self) -> bool:

@@ -427,7 +427,7 @@ class _Methods:
         return self._change_table(Request("DELETE", _table_path(name), is_repeatable=True, goes_alone=True, is_long=True), "RF-TABLE-NOT-FOUND")
 
     def _feed(self, table: Optional[str], prefix: Key, cursor: Optional[str], follow: bool) -> Feed:
-        return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, self._routes.take_ring, lambda: self._closed)
+        return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, self._routes, lambda: self._closed)
 
     def _lock(self, table: Optional[str], key: Key, ttl: Duration) -> Lock:
         return Lock(key, math.ceil(_seconds(ttl)), _LockedItem(self, table, key))

@@ -54,7 +54,7 @@ class Routes:
             self._members = [_url_of(node) for node in members if node.get("state") != "left" and node.get("region") == ring.get("region")]
             self.due[""] = time.monotonic() + RING_S
 
-    def take_ring(self, table: str, response: Response) -> None:
+    def _take_ring(self, table: str, response: Response) -> None:
         ring = response.body
         self._take_members(ring)
         self._nodes.of[response.url].region = ring.get("region")
@@ -71,7 +71,7 @@ class Routes:
         self.due[table] = time.monotonic() + RETRY_S
         response = yield Request("GET", "/api/v1/ring", _some(table=table or None), table=table, prepares_write=prepares_write)
         if "nodes" in response.body:
-            self.take_ring(table, response)
+            self._take_ring(table, response)
             self.due[table] = time.monotonic() + (RING_S if self._to_replicas else REGIONS_S)
             if self._to_replicas and table:
                 self._rings[table] = Ring(response.body)
@@ -96,12 +96,12 @@ class Routes:
         """Gives the request its `table` and its `nodes`. Updates and conditions need no region, since a `local` table refuses them."""
         for table in tables:
             if time.monotonic() >= self.due.get(table, 0) and (self._to_replicas or self._may_stray(table)):
-                yield from self._read_ring(table, request.method != "GET")
-            elif request.method != "GET" and not request.needs_agreement and self._lacks_first_ring(table):
+                yield from self._read_ring(table, request.is_write)
+            elif request.is_write and not request.needs_agreement and self._lacks_first_ring(table):
                 yield from self._await_first_ring(table)
             if self._regions.get(request.table) is None:
                 request.table = table
-            if request.method != "GET" and not request.needs_agreement and table not in self._regions and self._may_stray(table):
+            if request.is_write and not request.needs_agreement and table not in self._regions and self._may_stray(table):
                 request.goes_alone = True  # no node has given the ring, and a key holds in one region only
         if self._to_replicas and request.key:
             replicas = self.replicas(request.table, request.key)

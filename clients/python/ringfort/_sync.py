@@ -211,12 +211,12 @@ class Client(_Methods):
 
     def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True, table: Optional[str] = None,
                 deadline: Optional[Duration] = None) -> Iterator[Change]:
-        """The last state of every key that changes, at least once. Once it has begun, it waits out any outage.
+        """The last state of every key that changes, at least once. Once it has begun, it waits out any outage, and tells the logger "ringfort" why.
 
         Args:
             cursor: Of an earlier `Change`. Without it, or when the nodes' logs no longer reach back to it, the table is listed first.
             prefix: Only keys that begin with this.
-            follow: With False, the iteration ends with a cursor when all changes so far have come.
+            follow: With False, the iteration ends with a cursor when all changes so far have come, or with the error of an outage.
         """
         feed, due = self._feed(table, prefix, cursor, follow), _deadline(deadline)
         while not feed.has_ended:

@@ -80,7 +80,7 @@ static uint64_t time_until(uint64_t then_us)
     return then_us > now_us ? then_us - now_us : 0;
 }
 
-void rf_node_client_move_on(struct rf_node_client *client)
+static void move_on(struct rf_node_client *client)
 {
     client->url_at = (client->url_at + 1) % client->n_urls;
 }
@@ -140,7 +140,7 @@ bool rf_node_client_pause(struct rf_node_client *client, struct rf_retries *retr
     uint64_t due_us = is_limited ? plan_for_limit(client, retries)
                                  : plan_round(client, retries, client->policy.patience_s);
     if (!is_limited) {
-        rf_node_client_move_on(client);
+        move_on(client);
     }
     return due_us < deadline_of(client) && rf_pause(time_until(due_us), client->stop);
 }
@@ -252,7 +252,7 @@ static void end_round(struct race *race)
 {
     struct rf_node_client *client = race->client;
     race->asked_urls = 0;
-    rf_node_client_move_on(client);
+    move_on(client);
     if (client->policy.tries != 0 && race->was_sent) {
         race->retries.rounds++;
         race->due_us =
@@ -333,8 +333,7 @@ static void end_try(struct race *race, struct attempt *attempt)
         /* A limit that is over explains nothing. */
         race->best.ending = is_limited ? RF_TRY_NOT_SENT : verdict.ending;
     }
-    if (verdict.ending >= RF_TRY_REFUSED || !(request->is_repeatable || verdict.is_harmless) ||
-        (request->is_for_member && status == 504)) {
+    if (verdict.ending >= RF_TRY_REFUSED || !(request->is_repeatable || verdict.is_harmless)) {
         race->due_us = NEVER;
         race->is_refused = true;
     } else if (is_limited) {

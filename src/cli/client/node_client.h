@@ -27,8 +27,7 @@ struct rf_node_request {
     bool                is_serial;     /* but only one after the other */
     bool needs_new_table; /* 404 and 409 may mean that a node does not know the table yet */
     bool is_for_item;     /* one item, by the rules of docs/clients.md */
-    bool
-        is_for_member; /* the node passes it on to a certain member, so no other node is asked after a 504 */
+    bool is_of_feed;      /* it only reads, and nodes before 0.4.0 lack its route */
     /* Tells the body of a success from a proxy's page or a part of it. NULL: it is a JSON object. */
     bool (*is_whole)(struct rf_slice body);
 };
@@ -66,8 +65,6 @@ void                        rf_node_client_fini(struct rf_node_client *client);
  * True: client->result has an answer, whose status the caller checks. */
 RF_CHECKED bool rf_node_client_send(struct rf_node_client        *client,
                                     const struct rf_node_request *request);
-/* The next request begins with another node. */
-void rf_node_client_move_on(struct rf_node_client *client);
 /* For a caller that repeats parts of a request itself: pauses as after a failed round. False: the policy allows no further one, or a
  * signal has come. @param is_limited a rate limit was the reason */
 RF_CHECKED bool rf_node_client_pause(struct rf_node_client *client, struct rf_retries *retries,

@@ -82,8 +82,8 @@ static struct rf_try_verdict judge_problem(const struct rf_node_request *request
     };
     if (retryable != NULL ? json_is_true(retryable) : may_pass(status) || is_early) {
         verdict.ending = is_out ? RF_TRY_NODE_IS_OUT : RF_TRY_NODE_FAILED;
-    } else if (strcmp(request->call.method, "GET") == 0 || is_remembered(&request->call, problem) ||
-               has(problem, "write_outcome", "applied")) {
+    } else if (strcmp(request->call.method, "GET") == 0 || request->is_of_feed ||
+               is_remembered(&request->call, problem) || has(problem, "write_outcome", "applied")) {
         verdict.ending = RF_TRY_DECIDED;
     }
     return verdict;
@@ -120,6 +120,12 @@ struct rf_try_verdict rf_try_judge(const struct rf_node_request *request, const 
         strncmp(code, "RF-", 3) == 0) {
         rf_err_set(error, RF_IO_ERROR, "%s (%s)", detail, code);
         verdict = judge_problem(request, status, problem, patience_s);
+        if (request->is_of_feed && has_code(problem, RF_ROUTE_NOT_FOUND)) {
+            rf_err_set(error, RF_IO_ERROR,
+                       "`changes` needs a node of release 0.4.0 or later, and %s is older (%s)",
+                       address, code);
+            verdict.ending = RF_TRY_NODE_IS_OUT;
+        }
     } else {
         rf_err_set(error, RF_IO_ERROR, "the answer of %s (status %u) is not that of a node",
                    address, status);

@@ -4,71 +4,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/command/json.h"
 #include "cli/term/output.h"
 #include "http/base64.h"
 
 #define FORMAT '1'
 
-/* ---- As text -------------------------------------------------------------------------------- */
-
-static json_t *encode_prefix(const char *prefix)
-{
-    struct rf_buf text = {0};
-    rf_base64_encode_url(&text, rf_slice_str(prefix));
-    json_t *string = json_stringn(text.size == 0 ? "" : (const char *)text.data, text.size);
-    rf_buf_fini(&text);
-    return string;
-}
-
-void rf_feed_cursor_print(const struct rf_feed_cursor *cursor, const char *prefix)
-{
-    struct rf_buf text = {0};
-    json_t       *root =
-        json_pack("{ss,so,sI,sO}", "table", cursor->table_id, "prefix", encode_prefix(prefix),
-                  "time", (json_int_t)cursor->time_ms, "members", cursor->members);
-    char *json = json_dumps(root, JSON_COMPACT);
-    if (json != NULL) {
-        rf_base64_encode_url(&text, rf_slice_str(json));
-    }
-    if (text.size != 0 && !text.failed) {
-        printf("{\"cursor\":\"%c%.*s\",\"time\":%lld}\n", FORMAT, (int)text.size,
-               (const char *)text.data, cursor->time_ms);
-    }
-    free(json);
-    json_decref(root);
-    rf_buf_fini(&text);
-}
-
-static bool decode(const char *text, const char *prefix, struct rf_feed_cursor *cursor)
-{
-    uint8_t *bytes = text[0] == FORMAT ? malloc(strlen(text)) : NULL;
-    size_t   size = 0;
-    json_t  *root = bytes != NULL && rf_ok(rf_base64_read(rf_slice_str(text + 1), bytes, &size))
-                        ? json_loadb((const char *)bytes, size, 0, NULL)
-                        : NULL;
-    json_t  *own_prefix = encode_prefix(prefix);
-    bool     is_cursor = json_is_object(json_object_get(root, "members"));
-    if (is_cursor && json_equal(own_prefix, json_object_get(root, "prefix"))) {
-        snprintf(cursor->table_id, sizeof(cursor->table_id), "%s", rf_cli_text(root, "table"));
-        cursor->time_ms = rf_cli_integer(root, "time");
-        json_object_update(cursor->members, json_object_get(root, "members"));
-    }
-    json_decref(own_prefix);
-    json_decref(root);
-    free(bytes);
-    return is_cursor;
-}
-
-/* The line may be the cursor alone, with or without quotes, or its line of the feed. */
-static bool decode_line(const char *line, const char *prefix, struct rf_feed_cursor *cursor)
+/* The line may be the cursor alone, with or without quotes, or its line of the feed. A cursor is JSON in base64, of which the node checks
+ * all but the time. */
+static bool decode_line(const char *line, json_t **ret_line)
 {
     json_t     *root = json_loads(line, JSON_DECODE_ANY, NULL);
-    const char *text =
+    const char *quoted =
         json_string_value(json_is_object(root) ? json_object_get(root, "cursor") : root);
-    bool is_cursor = decode(text == NULL ? line : text, prefix, cursor);
+    const char *text = quoted == NULL ? line : quoted;
+    uint8_t    *bytes = text[0] == FORMAT ? malloc(strlen(text)) : NULL;
+    size_t      size = 0;
+    json_t *content = bytes != NULL && rf_ok(rf_base64_read(rf_slice_str(text + 1), bytes, &size))
+                          ? json_loadb((const char *)bytes, size, 0, NULL)
+                          : NULL;
+    json_t *made = json_pack("{ss,sO}", "cursor", text, "time", json_object_get(content, "time"));
+    json_decref(content);
     json_decref(root);
-    return is_cursor;
+    free(bytes);
+    if (made != NULL) {
+        *ret_line = made;
+    }
+    return made != NULL;
 }
 
 /* A cursor is ASCII without blanks. So this drops byte order marks and the zeros of UTF-16, too. */
@@ -86,11 +47,10 @@ static void read_last_line(FILE *file, struct rf_buf *line)
     rf_buf_append(line, "", 1);
 }
 
-bool rf_feed_cursor_load(const char *path, const char *prefix, struct rf_feed_cursor *ret_cursor)
+bool rf_feed_cursor_load(const char *path, json_t **ret_line)
 {
     struct rf_buf line = {0};
-    *ret_cursor = (struct rf_feed_cursor){.members = json_object()};
-    FILE *file = path == NULL ? NULL : fopen(path, "re");
+    FILE         *file = path == NULL ? NULL : fopen(path, "re");
     if (file == NULL && (path == NULL || errno == ENOENT)) {
         return true;
     }
@@ -100,7 +60,7 @@ bool rf_feed_cursor_load(const char *path, const char *prefix, struct rf_feed_cu
     bool is_good = file != NULL && ferror(file) == 0 && !line.failed;
     if (!is_good) {
         rf_notice("cannot read %s: %s", path, strerror(errno));
-    } else if (line.size > 1 && !decode_line((const char *)line.data, prefix, ret_cursor)) {
+    } else if (line.size > 1 && !decode_line((const char *)line.data, ret_line)) {
         rf_notice("%s does not end with a cursor that `changes` has printed; without the file, the "
                   "table is listed again",
                   path);
@@ -111,58 +71,4 @@ bool rf_feed_cursor_load(const char *path, const char *prefix, struct rf_feed_cu
     }
     rf_buf_fini(&line);
     return is_good;
-}
-
-/* ---- Members -------------------------------------------------------------------------------- */
-
-const char *rf_feed_cursor_position(const struct rf_feed_cursor *cursor, const char *member)
-{
-    const char *position =
-        json_string_value(json_array_get(json_object_get(cursor->members, member), 0));
-    return position == NULL || position[0] == 0 ? NULL : position;
-}
-
-long long rf_feed_cursor_horizon(const struct rf_feed_cursor *cursor)
-{
-    long long   lowest = -1;
-    const char *id = NULL;
-    json_t     *entry = NULL;
-    json_object_foreach (cursor->members, id, entry) {
-        long long horizon = json_integer_value(json_array_get(entry, 1));
-        lowest = lowest < 0 || horizon < lowest ? horizon : lowest;
-    }
-    return lowest < 0 ? 0 : lowest;
-}
-
-void rf_feed_cursor_meet(struct rf_feed_cursor *cursor, const json_t *members)
-{
-    json_int_t  horizon = rf_feed_cursor_horizon(cursor);
-    const char *id = NULL;
-    json_t     *member = NULL;
-    json_object_foreach ((json_t *)members, id, member) {
-        if (json_object_get(cursor->members, id) == NULL) {
-            json_object_set_new(cursor->members, id, json_pack("[sI]", "", horizon));
-        }
-    }
-}
-
-void rf_feed_cursor_pass(struct rf_feed_cursor *cursor, const char *member, json_t *page)
-{
-    json_t *entry = json_object_get(cursor->members, member);
-    json_array_set(entry, 0, json_object_get(page, "position"));
-    if (rf_cli_is_true(page, "at_end")) {
-        json_array_set(entry, 1, json_object_get(page, "horizon"));
-    }
-}
-
-void rf_feed_cursor_keep(struct rf_feed_cursor *cursor, const json_t *members)
-{
-    const char *id = NULL;
-    json_t     *entry = NULL;
-    void       *next = NULL;
-    json_object_foreach_safe (cursor->members, next, id, entry) {
-        if (json_object_get(members, id) == NULL) {
-            json_object_del(cursor->members, id);
-        }
-    }
 }
