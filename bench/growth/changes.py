@@ -1,4 +1,4 @@
-"""The change feed: its delay, the rate of one reader, and what the change log costs a write"""
+"""The change feed: its delay, the rate of one reader, what an idle one costs, and what the change log costs a write"""
 import json
 import statistics
 import subprocess
@@ -51,6 +51,30 @@ def follow(cluster: Cluster, keys: int) -> tuple[float, float]:
     return keys / (time.perf_counter() - began), n_lines / keys
 
 
+def idle_cost(rig: Rig) -> Figure:
+    """Turns with and without a reader alternate, because the nodes' own work varies. The reader has the URLs of all nodes."""
+    n_nodes, n_turns, turn_s = (60, 3, 16) if rig.full else (12, 2, 16)
+    with rig.cluster(nodes=n_nodes) as cluster:
+        def cpu_ms_per_s() -> float:
+            before, began = cluster.cpu_seconds(), time.perf_counter()
+            time.sleep(turn_s)
+            return 1000 * (cluster.cpu_seconds() - before) / (time.perf_counter() - began)
+        cpu_ms_per_s()  # a new cluster is busier
+        alone, followed = [], []
+        for _ in range(n_turns):
+            alone.append(cpu_ms_per_s())
+            with start_reader(cluster) as reader:
+                next(line for line in reader.stdout or () if line.startswith(b'{"cursor"'))
+                drain = threading.Thread(target=list, args=(reader.stdout,))  # cursors would fill the pipe, and stop the reader
+                drain.start()
+                followed.append(cpu_ms_per_s())
+                reader.terminate()
+                drain.join()
+    base = statistics.mean(alone)
+    return Figure(f"processor time that an idle reader adds to {n_nodes} nodes", statistics.mean(followed) - base, "ms a second", base, "for the idle nodes",
+                  aim=f"at most {n_nodes // 2}")
+
+
 def write_costs(rig: Rig) -> Iterator[Figure]:
     """Two clusters take short turns with the same writes, so that changes in the machine's speed affect both alike. The processor time
     includes flushes and merges. The write-ahead log is small, so that its segments are reused if they may be."""
@@ -79,4 +103,5 @@ def measure(rig: Rig) -> Iterator[Figure]:
         rate, reads = follow(cluster, 1_000_000 if rig.full else 200_000)
         yield Figure("one reader that catches up", rate, "changes a second", aim="at least 10,000")
         yield Figure("one reader that keeps up: reads", reads, "for a change", aim="at most 1.2")
+    yield idle_cost(rig)
     yield from write_costs(rig)
