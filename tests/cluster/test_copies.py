@@ -42,6 +42,18 @@ def test_a_copy_becomes_exact_after_an_interrupted_listing(site, tmp_path):
     assert exported(site, "copy") == kept
 
 
+def test_the_source_is_not_rewritten(site, tmp_path):
+    node = site.nodes[0]
+    assert node.put("n", "1").ok
+    (tmp_path / "feed").write_text(first := feed(site, "default"))
+    assert node.put("n", "2").ok
+    resumed = feed(site, "default", "--cursor-file", tmp_path / "feed")
+    assert node.put("n", "3").ok
+    for text in (first, resumed):
+        assert "--profile" in load(site, "default", text, "--save-cursor", tmp_path / "cursor", code=1)
+    assert exported(site, "default") == {"n": "3"} and not (tmp_path / "cursor").exists()
+
+
 def test_a_counter_is_copied_once(site):
     for kind in ("counter", "max"):
         make_table(site, kind, f"conflict: {{plugin: conflict-crdt, options: {{type: {kind}}}}}")

@@ -122,6 +122,7 @@ def test_an_export_of_many_files(load, tmp_path):
     write_export(tmp_path / "later", head + '"a"}}}\n' + head + '"e"}},"NewImage":{"pk":{"S":"e"}}}\n', data="../data")
     assert "several exports" in load(DYNAMODB, tmp_path, code=1)[1]
     assert load(DYNAMODB, tmp_path / "later")[0].keys() == set("bcde")
+    assert load(DYNAMODB, tmp_path / "full/data")[0].keys() == set("abcde"), "a folder needs no manifest"
 
 
 def test_gzip_is_whole_or_an_error(load, tmp_path):

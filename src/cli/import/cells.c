@@ -190,11 +190,10 @@ bool rf_cell_unescape(struct rf_buf *cell)
             good = size != 0;
         }
     }
+    text.failed = text.failed || cell->failed;
+    rf_buf_fini(good ? cell : &text);
     if (good) {
-        cell->size = 0;
-        rf_buf_append_slice(cell, rf_buf_slice(&text));
-        cell->failed = cell->failed || text.failed;
+        *cell = text;
     }
-    rf_buf_fini(&text);
     return good;
 }

@@ -101,25 +101,23 @@ static bool read_manifest(const char *manifest, struct rf_buf *paths)
 
 static bool add_export(const char *folder, struct rf_buf *paths)
 {
-    struct rf_buf manifests = {0}, data = {0};
+    struct rf_buf manifests = {0};
     size_t        before = paths->size;
-    bool          good = walk(folder, &manifests, &data);
+    bool          good = walk(folder, &manifests, paths);
     const char   *first = (const char *)manifests.data;
-    if (first == NULL) {
-        rf_buf_append_slice(paths, rf_buf_slice(&data));
-    } else if (good && strlen(first) + 1 < manifests.size) {
+    if (good && first != NULL && strlen(first) + 1 < manifests.size) {
         rf_notice("%s has several exports, such as those of %s and %s; name the folder of one",
                   folder, first, first + strlen(first) + 1);
         good = false;
-    } else {
-        good = good && read_manifest(first, paths);
+    } else if (good && first != NULL) {
+        paths->size = before; /* only the files that it names count */
+        good = read_manifest(first, paths);
     }
     if (good && paths->size == before) {
         rf_notice("%s has no data file of an export", folder);
         good = false;
     }
     rf_buf_fini(&manifests);
-    rf_buf_fini(&data);
     return good;
 }
 
