@@ -196,18 +196,18 @@ def test_missing_logs_are_named(cluster):
     assert usual.catch_up() == {"lone": b"v"}
 
 
-@pytest.mark.settings({"repair.hint_window": "100ms", "repair.interval": "off"})
-def test_a_row_of_one_replica_is_found(cluster):
+def test_a_row_of_one_replica_is_found():
     """F3 and F4. The read gives the rows to the other replicas, whose records name them again."""
-    reader = following(cluster, "lone")
-    each(Node.stop, cluster.nodes[:2])
-    items = written(cluster.nodes[2], "lone", numbered("k", 600), w=1)
-    each(Node.start, cluster.nodes[:2])
-    cluster.settle()
-    until(lambda: reader.step().get("changes"), "its log is read")
-    assert reader.copy == items
-    reader.copy = {}
-    until(lambda: reader.catch_up() == items, "they come again")
+    with Cluster(5, {"repair.hint_window": "100ms", "repair.interval": "off"}) as cluster:
+        reader = following(cluster, "lone", "replication: {n: 5, write_quorum: 5, read_quorum: 1}")
+        each(Node.stop, cluster.nodes[:4])
+        items = written(cluster.nodes[4], "lone", numbered("k", 100), w=1)
+        each(Node.start, cluster.nodes[:4])
+        cluster.settle()
+        until(lambda: reader.step().get("changes"), "its log is read")
+        assert reader.copy == items
+        reader.copy = {}
+        until(lambda: reader.catch_up() == items, "they come again")
 
 
 def test_a_member_that_has_left_holds_the_horizon(five):
