@@ -87,7 +87,9 @@ static void recall(struct rf_shard *shard, struct rf_slot *slot)
             rf_ask_agreement(shard, slot, &slot->replicas[r], RF_STORE_RECALL);
         }
     }
-    slot->as.update.hurries = !rf_slot_wait(shard, slot, shard->config.request_timeout_us / 8);
+    /* Once the performer is agreed, late owners need not be waited for. */
+    slot->as.update.hurries =
+        slot->performer != 0 || !rf_slot_wait(shard, slot, shard->config.request_timeout_us / 8);
 }
 
 static void gather(struct rf_shard *shard, struct rf_slot *slot)
@@ -354,8 +356,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
     struct rf_counts needed = rf_quorum(slot, informed_by);
     bool             recalling = slot->as.update.round == RF_UPDATE_RECALLING;
     if (rf_reach(slot->acks, needed) && recalling) {
-        if (slot->as.update.hurries || slot->performer != 0 ||
-            !rf_slot_has(slot, RF_REPLICA_ASKED)) {
+        if (slot->as.update.hurries || !rf_slot_has(slot, RF_REPLICA_ASKED)) {
             recalled(shard, slot);
         }
     } else if (rf_reach(slot->acks, needed) || has_weak_quorum(slot)) {

@@ -507,11 +507,21 @@ static void a_retry_waits_for_the_row_of_a_former_performer(void **state)
     assert_string_equal("a", letters(&bench->replies[1].row));
 }
 
+static uint32_t n_recalls;
+
+static bool count_recalls(const struct delivery *one)
+{
+    n_recalls += one->event.as.message.mode == RF_WRITE_RECALL;
+    return false;
+}
+
 static void a_retry_stays_unknown_if_that_row_never_comes(void **state)
 {
     struct bench *bench = *state;
     retry_after_performer_gave_way(bench);
+    bench->lost = count_recalls;
     pass(bench, 2100);
+    assert_in_range(n_recalls, 1, 20);
     assert_int_equal(2, bench->n_replies);
     for (uint32_t i = 0; i < 2; i++) {
         assert_int_equal(RF_REPLICA_TIMEOUT, bench->replies[i].rc);
