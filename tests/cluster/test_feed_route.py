@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness.backups import backup, write
 from harness.cluster import Cluster, Node, each, until
+from harness.engines import settle, stats
 from harness.regions import catch_up, nodes_in, replication
 from harness.rights import set_role
 from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
@@ -167,13 +168,17 @@ def test_a_wait_ends_with_its_token_and_with_its_node():
 
 def test_a_frozen_member_holds_nothing_up(five):
     """F10. The member stays alive, and its timeout is longer than this client's."""
-    reader = following(five, "frozen")
+    reader, needy = following(five, "frozen"), following(five, "needy", "replication: {n: 1}")
     five.nodes[4].freeze()
-    try:
-        items = written(five.nodes[1], "frozen", numbered("k", 100))
-        assert reader.catch_up() == items
-    finally:
-        five.nodes[4].thaw()
+    with ThreadPoolExecutor() as pool:
+        try:
+            items = written(five.nodes[1], "frozen", numbered("k", 100))
+            assert reader.catch_up() == items
+            waiting = pool.submit(needy.ask)
+            time.sleep(1)
+        finally:
+            five.nodes[4].thaw()
+        assert waiting.result().ok, "a reader that needs the member waits for it"
 
 
 @pytest.mark.settings({**SHORT_DEATH, **SHORT_TIMEOUT})
@@ -269,17 +274,45 @@ def test_a_home_that_is_given_up():
 
 def test_losses_on_all_replicas(cluster):
     """F11."""
-    volatile, durable = following(cluster, "volatile", "storage: {plugin: storage-memory}"), following(cluster, "durable")
-    cluster.nodes[2].kill()
+    volatile, durable = following(cluster, "t", "storage: {plugin: storage-memory}"), following(cluster, "durable")
+    items = written(cluster.nodes[0], "t", numbered("k", 20), w=3)
+    cluster.nodes[2].stop()
     cluster.nodes[2].start()
     cluster.settle()
-    assert volatile.catch_up() == {} and volatile.n_listings == 1
+    assert volatile.catch_up() == items and volatile.n_listings == 1
+    settle(cluster.nodes)
+    until(lambda: not any(stats(node)["files"] for node in cluster.nodes), "the items are on no disk")
     each(Node.kill, cluster.nodes)
     cluster.start_all()
-    assert volatile.catch_up() == durable.catch_up() and (volatile.n_listings, durable.n_listings) == (2, 1)
+    assert volatile.catch_up() == durable.catch_up() == {}
+    assert volatile.n_listings > 1 and durable.n_listings == 1
+    before = volatile.n_listings
+    volatile.forge(lost=0)  # as if it had seen the restarts one at a time
+    until(lambda: volatile.step() and volatile.n_listings > before, "the loss itself causes a listing", 20)
     assert cluster.nodes[0].request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
     cluster.restart()
     assert durable.catch_up() == {} and durable.n_listings == 2
+
+
+def test_a_loss_that_only_a_new_member_has_accepted(cluster):
+    """F11. That is so when the nodes have lost their disks."""
+    reader = following(cluster, "wiped")
+    cluster.lose_disk(cluster.nodes[2])
+    assert "listing" not in str(until(reader.ask, "it answers").json()["changes"])
+    assert cluster.nodes[2].request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
+    until(lambda: reader.step() and reader.n_listings == 2, "the table is listed", 20)
+
+
+def test_many_readers_at_once(five):
+    reader = following(five, "many")
+    for i in range(4):
+        write(five.nodes[0], "default", {f"ballast{i}": b"x" * (4 * MIB)})
+
+    def ask(number):
+        node = Node(five, number % 5)
+        return {node.request("POST", reader.path, json={"cursor": reader.cursor}).status_code for _ in range(3)}
+    with ThreadPoolExecutor(60) as pool:
+        assert set().union(*pool.map(ask, range(60))) == {200}
 
 
 def test_a_listing_that_outlasts_the_log():

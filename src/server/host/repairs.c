@@ -183,6 +183,9 @@ void rf_repairs_watch_volatile(struct rf_control_host *host)
             "table=%s text=\"its engine is volatile, and all replicas of some keys have lost their rows; the table goes on without them\"",
             table == NULL ? "?" : table->config.table);
     }
+    if (stats.given_up != repairs->n_given_up) {
+        atomic_store(&server->rows_given_up_ms, rf_clock_now().wall_ms);
+    }
     repairs->n_given_up = stats.given_up;
 }
 

@@ -103,9 +103,11 @@ struct rf_server {
     _Atomic uint32_t n_clients;      /* connections */
     _Atomic uint32_t n_accepted;     /* links of peers so far; the threads take them in turn */
     _Atomic uint32_t n_log_reads;    /* of the change log, under way */
-    _Atomic uint64_t client_bytes;   /* what they make the node hold (server/http/admit.h) */
-    _Atomic uint64_t cluster;        /* id; 0 before admission */
-    uint64_t         hash_secret;
+    _Atomic uint64_t
+        rows_given_up_ms; /* when a volatile table last lost rows for good; 0: not in this run */
+    _Atomic uint64_t          client_bytes; /* what they make the node hold (server/http/admit.h) */
+    _Atomic uint64_t          cluster;      /* id; 0 before admission */
+    uint64_t                  hash_secret;
     struct rf_server_restored restored;
 };
 

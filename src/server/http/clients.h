@@ -56,6 +56,12 @@ struct rf_failure_log {
     uint64_t left_out; /* since the last line */
 };
 
+/* api/items/log.c */
+struct rf_log_reads {
+    struct rf_log_read *first, *last; /* that wait */
+    uint32_t            n_waiting, n_running;
+};
+
 /* patch_queue.h */
 struct rf_updates {
     struct rf_patch_queue *queues[RF_UPDATE_BUCKETS];
@@ -84,6 +90,7 @@ struct rf_clients {
     struct rf_crowd         crowd;
     struct rf_http_watches *watches; /* watch.c */
     struct rf_updates       updates;
+    struct rf_log_reads     log_reads;
     struct rf_relay        *relays; /* relay.h */
     uint32_t                n_relays;
     uint64_t helper;    /* the node that has performed the last request for this one; 0: none has */

@@ -301,7 +301,8 @@ void rf_change_log_end_history(struct rf_change_log *log)
     pthread_mutex_lock(&log->lock);
     uint64_t next_id = rf_hash64(rf_slice(log->run_ids, sizeof(log->run_ids)), 0);
     memset(log->run_ids, 0, sizeof(log->run_ids));
-    log->run_ids[0] = next_id | 1;
+    log->run_ids[0] = next_id | 2;
+    log->run_ids[1] = RF_CHANGE_LOG_ENDED;
     save_state(log);
     pthread_mutex_unlock(&log->lock);
 }

@@ -26,7 +26,7 @@ void rf_change_log_remove(struct rf_fs fs, const char *data_dir);
 /* The segments in DATA/wal are lost: all earlier positions get a gap. To be called before the log is opened. */
 void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir);
 
-/* Items are gone that no record has deleted: all earlier positions get a gap. */
+/* Items are gone that no record has deleted: all earlier positions get a gap, also that of the oldest record. */
 void rf_change_log_end_history(struct rf_change_log *log);
 
 /* Links a segment that is about to be deleted. If that fails, or it is damaged, its readers get a gap: the log must go on.
@@ -50,7 +50,8 @@ struct rf_segment_id {
 };
 
 const struct rf_change_log_config *rf_change_log_config(const struct rf_change_log *log);
-uint64_t                           rf_change_log_run_id(struct rf_change_log *log);
+#define RF_CHANGE_LOG_ENDED 1u /* counts as a known run after rf_change_log_end_history */
+uint64_t rf_change_log_run_id(struct rf_change_log *log);
 /* Was every segment since that run linked, or noted as lost? */
 bool rf_change_log_knows_run(struct rf_change_log *log, uint64_t run_id);
 /* For each log the newest segment that is lost; 0: none is. */

@@ -135,8 +135,10 @@ struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_
     struct rf_buf              ids = {0};
     uint64_t                   from[RF_LOGS_MAX];
     uint64_t                   run_id = rf_change_log_run_id(log);
-    read->gap = position->run_id != 0 && position->run_id != run_id &&
-                !(rf_change_log_knows_run(log, position->run_id) && reaches_position(&reading));
+    read->gap = position->run_id == 0 ? rf_change_log_knows_run(log, RF_CHANGE_LOG_ENDED)
+                                      : position->run_id != run_id &&
+                                            !(rf_change_log_knows_run(log, position->run_id) &&
+                                              reaches_position(&reading));
     if (read->gap) {
         *position = (struct rf_change_position){.seeks_end = position->seeks_end};
     }

@@ -21,6 +21,7 @@ enum {
     REGIONS,
     RIGHTS,
     GIVEN,
+    LOST,
     LISTINGS,
     STAGE,
     LISTED,
@@ -29,9 +30,9 @@ enum {
     NEXT,
     N_NAMES
 };
-static const char *const names[N_NAMES] = {"table",  "prefix",    "time",     "members", "regions",
-                                           "rights", "given",     "listings", "stage",   "listed",
-                                           "place",  "next_time", "next"};
+static const char *const names[N_NAMES] = {"table",  "prefix", "time",      "members",  "regions",
+                                           "rights", "given",  "lost",      "listings", "stage",
+                                           "listed", "place",  "next_time", "next"};
 
 void rf_feed_member_drop(struct rf_feed_member *member)
 {
@@ -107,6 +108,7 @@ void rf_feed_cursor_put(struct rf_buf *body, const struct rf_feed_cursor *cursor
     put_members(&json, cursor);
     rf_json_hex(&json, names[RIGHTS], cursor->rights);
     rf_json_u64(&json, names[GIVEN], cursor->given_ms);
+    rf_json_u64(&json, names[LOST], cursor->lost_ms);
     rf_json_u64(&json, names[LISTINGS], cursor->n_listings);
     rf_json_u64(&json, names[STAGE], cursor->stage);
     if (is_listing) {
@@ -213,6 +215,7 @@ static struct rf_result take_json(struct rf_slice json, struct rf_slice prefix,
     cursor->time_ms = number_or_zero(values[TIME]);
     cursor->next_time_ms = number_or_zero(values[NEXT_TIME]);
     cursor->given_ms = number_or_zero(values[GIVEN]);
+    cursor->lost_ms = number_or_zero(values[LOST]);
     cursor->n_listings = number_or_zero(values[LISTINGS]);
     struct rf_slice table =
         rf_feed_unquoted(values[cursor->stage == RF_FEED_IN_LISTING ? LISTED : TABLE]);

@@ -11,11 +11,10 @@
 #include "server/http/connection.h"
 #include "server/http/watch.h"
 
-#define PACE_US 200000u     /* at least between the rounds of a reader that waits */
-#define QUIET_US 5000000u   /* at most, since a notice may be lost */
-#define SPREAD_US 20000u    /* after a notice, until all replicas have logged the write */
-#define PATIENCE_US 500000u /* with a member for which the others can stand in */
-#define FOLLOWS_MS 60000u   /* a reader with a younger cursor has not been away */
+#define PACE_US 200000u   /* at least between the rounds of a reader that waits */
+#define QUIET_US 5000000u /* at most, since a notice may be lost */
+#define SPREAD_US 20000u  /* after a notice, until all replicas have logged the write */
+#define FOLLOWS_MS 60000u /* a reader with a younger cursor has not been away */
 
 static void begin_round(struct rf_feed *feed, bool seeks_end);
 
@@ -68,7 +67,7 @@ static void on_wake(struct rf_item_op *timer)
     uint64_t        now_us = rf_feed_now(feed).mono_us;
     bool            is_due = now_us >= feed->due_us;
     if (feed->round.n_asked != 0) {
-        wake_at(feed, is_due ? now_us + PATIENCE_US : feed->due_us);
+        wake_at(feed, is_due ? now_us + PACE_US : feed->due_us);
         if (is_due) {
             rf_feed_leave_late_logs(feed);
         }
@@ -217,7 +216,6 @@ static void begin_round(struct rf_feed *feed, bool seeks_end)
     if (round->seeks_end) {
         feed->cursor.stage = RF_FEED_BEHIND;
     }
-    wake_at(feed, now.mono_us + (round->seeks_end ? QUIET_US : PATIENCE_US));
     rf_feed_read_logs(feed, on_logs);
 }
 

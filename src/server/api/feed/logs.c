@@ -7,15 +7,18 @@
 #include "server/api/feed/feed_private.h"
 #include "server/api/feed/values.h"
 #include "server/http/relay.h"
+#include "server/http/watch.h"
 #include "storage/wal/change_reader.h"
 
-#define ASKED_MAX 8u /* members at a time */
+#define PATIENCE_US 500000u       /* with members for which the others can stand in */
+#define SEEK_PATIENCE_US 5000000u /* one that misses the beginning of a listing may cause another */
+#define ASKED_MAX 8u              /* members at a time */
 /* Once the pages of a round weigh so much, further members are left to the next rounds. */
 #define ROUND_BYTES (4u * RF_LOG_PAGE_BYTES)
 
-enum { CHANGES, POSITION, AT_END, GAP, TIME, HORIZON, MEMBER_ID, TABLE_ID, CODE, N_NAMES };
-static const char *const names[N_NAMES] = {"changes", "position",  "at_end",   "gap", "time",
-                                           "horizon", "member_id", "table_id", "code"};
+enum { CHANGES, POSITION, AT_END, GAP, TIME, HORIZON, MEMBER_ID, TABLE_ID, LOST_AT, CODE, N_NAMES };
+static const char *const names[N_NAMES] = {"changes", "position",  "at_end",   "gap",     "time",
+                                           "horizon", "member_id", "table_id", "lost_at", "code"};
 
 static void on_page(void *user, uint64_t node, struct rf_slice body);
 
@@ -71,7 +74,6 @@ static bool ask_other(struct rf_feed *feed, uint64_t node,
     return is_asked;
 }
 
-/* A member that misses the beginning of a listing may cause another one, so then even one that was late before is asked. */
 static void ask(struct rf_feed *feed, struct rf_feed_member *member)
 {
     struct rf_feed_round     *round = &feed->round;
@@ -81,8 +83,7 @@ static void ask(struct rf_feed *feed, struct rf_feed_member *member)
     decode(round->seeks_end ? &member->next : &member->done, &position);
     position.seeks_end = round->seeks_end;
     if (member->node != rf_db_node(server->db)) {
-        is_asked = (round->seeks_end || !rf_relay_is_overdue(feed->host, member->node)) &&
-                   ask_other(feed, member->node, &position);
+        is_asked = ask_other(feed, member->node, &position);
     } else if (server->change_log == NULL) {
         note_lack(feed, member, false);
     } else {
@@ -95,6 +96,9 @@ static void ask(struct rf_feed *feed, struct rf_feed_member *member)
     if (is_asked) {
         member->log = RF_FEED_ASKED;
         round->n_asked++;
+        feed->due_us =
+            rf_feed_now(feed).mono_us + (round->seeks_end ? SEEK_PATIENCE_US : PATIENCE_US);
+        rf_watch_wake_at(feed->timer.watch, feed->due_us);
     } else {
         pass_over(feed, member);
     }
@@ -110,7 +114,8 @@ static void ask_more(struct rf_feed *feed)
             &feed->cursor.members[(round->began_us + round->n_looked_at++) % n];
         bool is_wanted = feed->cursor.stage == RF_FEED_IN_ROUND ? member->next.position.size != 0
                                                                 : member->node != 0;
-        if (is_wanted && round->weight < ROUND_BYTES && rf_feed_has_room(feed)) {
+        if (is_wanted && member->log == RF_FEED_UNASKED && round->weight < ROUND_BYTES &&
+            rf_feed_has_room(feed)) {
             ask(feed, member);
         } else if (feed->cursor.stage == RF_FEED_IN_ROUND && member->node != 0) {
             pass_over(feed, member);
@@ -121,14 +126,35 @@ static void ask_more(struct rf_feed *feed)
     }
 }
 
+/* A member that has just kept a reader waiting is not asked, unless this table cannot do without it. */
+static void mark_silent(struct rf_feed *feed, bool skips_overdue)
+{
+    for (uint32_t i = 0; i < feed->round.view->ring->n_members; i++) {
+        struct rf_feed_member *member = &feed->cursor.members[i];
+        bool                   is_silent = !rf_shard_alive(feed->host->shard, (uint16_t)i) ||
+                         (skips_overdue && rf_relay_is_overdue(feed->host, member->node));
+        member->log = is_silent ? RF_FEED_SILENT : RF_FEED_UNASKED;
+    }
+}
+
+static bool can_spare_late(const struct rf_feed *feed)
+{
+    return rf_feed_is_covered(&feed->cursor, feed->round.view->ring, feed->round.table,
+                              rf_feed_responds);
+}
+
 void rf_feed_read_logs(struct rf_feed *feed, rf_feed_step *then)
 {
     feed->then = then;
     feed->round.horizon_ms = rf_feed_horizon(&feed->cursor);
     feed->round.time_ms = UINT64_MAX;
+    mark_silent(feed, !feed->round.seeks_end);
+    if (!can_spare_late(feed)) {
+        mark_silent(feed, false);
+    }
     for (uint32_t i = 0; i < feed->cursor.n_members; i++) {
         struct rf_feed_member *member = &feed->cursor.members[i];
-        if (member->log == RF_FEED_SILENT) { /* it has left */
+        if (member->log == RF_FEED_SILENT) {
             pass_over(feed, member);
         } else if (feed->cursor.stage != RF_FEED_IN_ROUND) {
             rf_buf_clear(&member->next.position);
@@ -147,8 +173,7 @@ void rf_feed_forget_logs(struct rf_feed *feed)
 
 void rf_feed_leave_late_logs(struct rf_feed *feed)
 {
-    if (!rf_feed_is_covered(&feed->cursor, feed->round.view->ring, feed->round.table,
-                            rf_feed_responds)) {
+    if (!can_spare_late(feed)) {
         return;
     }
     rf_feed_forget_logs(feed);
@@ -203,7 +228,7 @@ static bool take_page(struct rf_feed *feed, struct rf_feed_member *member,
     struct rf_feed_round     *round = &feed->round;
     struct rf_change_position from, to;
     struct rf_slice           change;
-    uint64_t                  time_ms = 0;
+    uint64_t                  time_ms = 0, lost_ms = 0;
     if (rf_feed_id(rf_feed_unquoted(page[MEMBER_ID])) != member->node ||
         rf_feed_id(rf_feed_unquoted(page[TABLE_ID])) != feed->table ||
         !rf_slice_number(page[TIME], &time_ms) ||
@@ -220,6 +245,10 @@ static bool take_page(struct rf_feed *feed, struct rf_feed_member *member,
     decode(end, &to);
     member->log = is_at_end ? RF_FEED_AT_END : RF_FEED_MORE;
     member->has_restarted = from.run_id != 0 && from.run_id != to.run_id;
+    if (rf_slice_number(page[LOST_AT], &lost_ms) && lost_ms > feed->cursor.lost_ms) { /* F11 */
+        feed->cursor.lost_ms = lost_ms;
+        round->has_gap = true;
+    }
     round->has_gap = round->has_gap || has_gap;
     round->is_overrun = round->is_overrun || (has_gap && from.run_id == to.run_id);
     round->time_ms = is_at_end && time_ms < round->time_ms ? time_ms : round->time_ms;

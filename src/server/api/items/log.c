@@ -19,6 +19,7 @@
 
 #define LOG_BYTES (16u * 1024 * 1024) /* that one request reads */
 #define READS_MAX 8u                  /* of a node at a time: reads of items share the pool */
+#define WAITING_MAX 128u              /* of a thread: one write wakes all readers of its table */
 #define USAGE                                                                                      \
     "the parameters are member (a name), position (of an earlier answer, or `end`), newer_than "   \
     "(milliseconds since 1970) and prefix"
@@ -27,13 +28,16 @@ struct rf_log_read {
     struct rf_api_ask      ask;
     struct rf_relay_caller caller; /* of rf_api_log_read */
     uv_work_t              work;
-    struct rf_thread      *thread;
-    struct rf_role         role;
-    struct rf_list_key     prefix;
-    uint64_t               table, newer_than_ms;
-    uint64_t               lateness_ms; /* no write arrives so long after its version */
-    bool                   keeps_siblings;
-    struct rf_change_read  read;
+    struct rf_log_read    *next; /* in the queue of its thread */
+    void (*then)(struct rf_log_read *self);
+    struct rf_thread     *thread;
+    struct rf_role        role;
+    struct rf_list_key    prefix;
+    uint64_t              table, newer_than_ms;
+    uint64_t              lateness_ms; /* no write arrives so long after its version */
+    uint64_t              lost_ms;
+    bool                  keeps_siblings;
+    struct rf_change_read read;
 };
 
 /* ---- In the pool ---------------------------------------------------------------------------- */
@@ -87,7 +91,6 @@ static void read_log(uv_work_t *work)
     rf_json_open(body, NULL, "{");
     rf_json_open(body, "changes", "[");
     struct rf_result read = rf_change_log_read(server->change_log, &self->read);
-    atomic_fetch_sub(&self->thread->server->n_log_reads, 1);
     if (!rf_ok(read)) {
         rf_buf_clear(body);
         self->ask.wait.rc = RF_OVERLOADED;
@@ -104,6 +107,9 @@ static void read_log(uv_work_t *work)
     /* A clock that is ahead would make the reader take new writes for copies. */
     bool is_known = atomic_load(&server->clock) == RF_CLOCK_RIGHT && now_ms > self->lateness_ms;
     rf_json_u64(body, "horizon", is_known ? now_ms - self->lateness_ms : 0);
+    if (self->lost_ms != 0) {
+        rf_json_u64(body, "lost_at", self->lost_ms);
+    }
     rf_json_hex(body, "member_id", rf_db_node(server->db));
     rf_json_hex(body, "table_id", self->table);
     rf_json_close(body, "}");
@@ -111,20 +117,52 @@ static void read_log(uv_work_t *work)
 
 /* ---- On the thread of the request ----------------------------------------------------------- */
 
-/* False: too many reads are under way. */
-static bool queue_read(struct rf_log_read *self, struct rf_thread *thread, uv_after_work_cb then)
+static void end_read(uv_work_t *work, int status);
+
+/* A thread may always have one read under way, whose end lets its next one begin. */
+static void begin_reads(struct rf_thread *thread)
 {
-    if (atomic_fetch_add(&thread->server->n_log_reads, 1) >= READS_MAX) {
-        atomic_fetch_sub(&thread->server->n_log_reads, 1);
+    struct rf_log_reads *reads = &rf_shard_host_of(thread)->clients->log_reads;
+    while (reads->first != NULL &&
+           (reads->n_running == 0 || atomic_load(&thread->server->n_log_reads) < READS_MAX)) {
+        struct rf_log_read *self = reads->first;
+        reads->first = self->next;
+        reads->n_waiting--;
+        reads->n_running++;
+        atomic_fetch_add(&thread->server->n_log_reads, 1);
+        int queued = uv_queue_work(&thread->loop.uv, &self->work, read_log, end_read);
+        rf_assert(queued == 0);
+    }
+}
+
+static void end_read(uv_work_t *work, int status)
+{
+    struct rf_log_read *self = work->data;
+    (void)status;
+    atomic_fetch_sub(&self->thread->server->n_log_reads, 1);
+    rf_shard_host_of(self->thread)->clients->log_reads.n_running--;
+    begin_reads(self->thread);
+    self->then(self);
+}
+
+/* False: too many reads wait already. */
+static bool queue_read(struct rf_log_read *self, struct rf_thread *thread,
+                       void (*then)(struct rf_log_read *self))
+{
+    struct rf_log_reads *reads = &rf_shard_host_of(thread)->clients->log_reads;
+    if (reads->n_waiting == WAITING_MAX) {
         return false;
     }
     self->thread = thread;
+    self->then = then;
     self->work.data = self;
     self->read.max_bytes = LOG_BYTES;
     self->read.each = add_record;
     self->read.argument = self;
-    int queued = uv_queue_work(&thread->loop.uv, &self->work, read_log, then);
-    rf_assert(queued == 0);
+    *(reads->first == NULL ? &reads->first : &reads->last->next) = self;
+    reads->last = self;
+    reads->n_waiting++;
+    begin_reads(thread);
     return true;
 }
 
@@ -132,6 +170,7 @@ static void set_table(struct rf_log_read *self, const struct rf_server *server,
                       const struct rf_table *table)
 {
     self->table = table->id;
+    self->lost_ms = table->is_volatile ? atomic_load(&server->rows_given_up_ms) : 0;
     self->keeps_siblings = table->keeps_siblings;
     /* A write of another region can be read here only when it has arrived, which a cut delays without a limit. */
     bool is_apart = rf_regions_are_apart(&table->side[0].regions) ||
@@ -142,11 +181,9 @@ static void set_table(struct rf_log_read *self, const struct rf_server *server,
             : table->tombstone_grace_ms + (uint64_t)server->config.clock.max_ahead_ms;
 }
 
-static void on_own_read(uv_work_t *work, int status)
+static void on_own_read(struct rf_log_read *self)
 {
-    struct rf_log_read *self = work->data;
-    struct rf_buf      *body = &self->ask.body;
-    (void)status;
+    struct rf_buf *body = &self->ask.body;
     if (self->caller.on_answer != NULL) {
         self->caller.on_answer(self->caller.user, rf_db_node(self->thread->server->db),
                                body->failed ? rf_slice(NULL, 0) : rf_buf_slice(body));
@@ -182,10 +219,8 @@ void rf_api_log_forget(struct rf_log_read *read)
     }
 }
 
-static void on_read(uv_work_t *work, int status)
+static void on_read(struct rf_log_read *self)
 {
-    struct rf_log_read *self = work->data;
-    (void)status;
     rf_task_end(self->thread, &self->ask.wait.task);
 }
 
