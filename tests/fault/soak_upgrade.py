@@ -2,7 +2,8 @@
 clients write and read. RINGFORT_OLD_BIN is the folder with the programs of that release.
 
 Nodes end by SIGTERM or SIGKILL in turn, so that the new build also reads unflushed logs. While both releases run, nodes of each crash and
-get their hints, and comparisons run between them. Afterwards the cluster grows, also into a second region, and the histories of all clients are checked."""
+get their hints, and comparisons run between them. Readers follow the feed all the while.
+Afterwards the cluster grows, also into a second region, and the histories of all clients are checked."""
 import base64
 import contextlib
 import itertools
@@ -19,6 +20,7 @@ import uuid
 from harness.clients import run
 from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, until
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
+from harness.feeds import Reader, listed
 from harness.regions import redefine, replication
 from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
 from harness.shipped import ShippedLoad
@@ -211,7 +213,7 @@ def check_updates_and_changes(cluster, node):
     assert all(patch(one, key, *once).status_code == 405 for one in old)
     done = subprocess.run([BIN / "ringfort", "changes", "--once", "--prefix", key], env=environment(cluster, [node.url]),
                           text=True, capture_output=True, check=False)
-    assert any(f"the log of {one.name}: " in done.stderr for one in old) if old else '"value":"Nw=="' in done.stdout, done.stderr
+    assert any(one.name in done.stderr and "RF-CHANGE-LOG-OFF" in done.stderr for one in old) if old else '"value":"Nw=="' in done.stdout, done.stderr
 
 
 def follow(cluster, node, programs):
@@ -224,7 +226,28 @@ def follow(cluster, node, programs):
     return done.stdout
 
 
-def roll(cluster, rng, loads, token):
+def check_followers(cluster, followers):
+    """They have the URLs of all nodes, and begin when only one has the route. The other keys keep changing."""
+    def at_rest(items):
+        return {key: value for key, value in items.items() if key.startswith(("resting/", "updated-"))}
+    items = at_rest(listed(cluster, "default"))
+    for one in followers:
+        if not one.printer:
+            one.start()
+        until(lambda one=one: at_rest(one.mirror()) == items, lambda one=one: f"{one.name} has followed the feed: {one.said()}")
+        assert one.n_listings() == followers[one], one.name
+
+
+def pass_accepted_loss(cluster, node, followers):
+    """Only that may make a reader list the table again."""
+    now_ms = time.time() * 1000
+    follow(cluster, node, BIN)
+    for one in followers:
+        until(lambda one=one: one.time() > now_ms, f"{one.name} has caught up")
+        followers[one] = one.n_listings()
+
+
+def roll(cluster, rng, loads, token, followers):
     if HAS_FEED:
         follow(cluster, cluster.nodes[0], OLD)
     for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
@@ -235,13 +258,16 @@ def roll(cluster, rng, loads, token):
         expected = {one.name: release_of(BIN) for one in cluster.nodes if one.name in cluster.upgraded}
         until(lambda: {name: release for name, release in releases(node).items() if release == release_of(BIN)} == expected,
               lambda: f"{node.name} knows who runs the new release: {releases(node)}")
-        check_feature(cluster, node)
         check_listing(cluster)
         check_backup(cluster, node)
         check_updates_and_changes(cluster, node)
         if HAS_FEED:
             lines = follow(cluster, (node, other)[turn % 2], (BIN, OLD)[turn % 2])
             assert f'"updated-{node.name}"' in lines and '"listing"' not in lines, lines
+            check_followers(cluster, followers)
+        check_feature(cluster, node)
+        if HAS_FEED:
+            pass_accepted_loss(cluster, node, followers)
         for one in (node, other):
             compare(one)
             check_resting(one, token)
@@ -278,7 +304,10 @@ def add_region(cluster):
 def main():
     nodes, seed = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else int(time.time())
     print(f"upgrade of {nodes} nodes from {release_of(OLD)} to {release_of(BIN)}, seed {seed}", flush=True)
-    with Upgrading(nodes) as cluster:
+    with Upgrading(nodes) as cluster, contextlib.ExitStack() as reading:
+        followers = {Reader(name, cluster, "default", [node.url for node in cluster.nodes]): 1 for name in ("cli", "python", "js")}  # with their listings
+        for one in followers:
+            reading.callback(one.kill)
         token = prepare(cluster)
         placed = owners(cluster.nodes[0])
         check_js_clients(cluster)
@@ -290,7 +319,8 @@ def main():
             shipped = running.enter_context(ShippedLoad(cluster, sources=(ROOT, OLD.parents[2]), keys=4, prefix="shipped"))
             shipped.progress(200)
             assert all(op.outcome == "ok" for op in shipped.history)
-            roll(cluster, random.Random(seed), (plain, conditional, shipped), token)
+            roll(cluster, random.Random(seed), (plain, conditional, shipped), token, followers)
+            check_followers(cluster, followers)
             until(lambda: sum(node.metric("ringfort_stamped_writes_total") for node in cluster.nodes), "the new clients stamp their writes")
             for client in shipped.clients:
                 shipped.progress(60, nodes=[client.name])
@@ -308,6 +338,8 @@ def main():
         for node in cluster.nodes:
             check_resting(node, token)
         adder.check(cluster.nodes[-1])
+        for one in followers:
+            until(lambda one=one: one.mirror() == listed(cluster, "default"), f"{one.name} has an exact copy")
     print(f"{len(plain.history) + len(conditional.history)} operations and {adder.added} additions, no promise broken")
 
 
