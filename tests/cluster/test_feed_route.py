@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness.backups import backup, write
 from harness.cluster import Cluster, Node, each, until
-from harness.engines import settle, stats
+from harness.engines import stats
 from harness.regions import catch_up, nodes_in, replication
 from harness.rights import set_role
 from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
@@ -280,8 +280,8 @@ def test_losses_on_all_replicas(cluster):
     cluster.nodes[2].start()
     cluster.settle()
     assert volatile.catch_up() == items and volatile.n_listings == 1
-    settle(cluster.nodes)
-    until(lambda: not any(stats(node)["files"] for node in cluster.nodes), "the items are on no disk")
+    for node in cluster.nodes:
+        until(lambda node=node: node.request("POST", "/admin/v1/flush?wait=true").ok and not stats(node)["files"], "the items are on no disk")
     each(Node.kill, cluster.nodes)
     cluster.start_all()
     assert volatile.catch_up() == durable.catch_up() == {}
