@@ -2,7 +2,7 @@
 
 After each one, a strong read of an acknowledged item that is still on a member's disk never gets a 404. It gets the item, or an error;
 then the operator does what the nodes advise, until all items are served. Deleted items stay away, unless the advice has warned of their
-return. No node calls the cluster healthy while its requests keep failing."""
+return. No node calls the cluster healthy while its requests keep failing. The readers of the feed have exact copies."""
 import contextlib
 import random
 import re
@@ -11,6 +11,7 @@ import signal
 import time
 
 from harness.careless_backups import Backups
+from harness.careless_feeds import Copies
 from harness.cluster import BIN, attempt, each, until
 from harness.mishaps import readiness
 from harness.remedies import Remedies
@@ -33,7 +34,7 @@ class Operator:
         self.site = Site(seeds=range(self.rng.choice((1, self.founders))), has_secret=self.rng.random() < 0.5,
                          first_programs=old if old and self.rng.random() < 0.25 else BIN, racks=(3, MACHINES_MAX)[seed % 2])
         self.remedies = Remedies(self.site, self.note, self.forget_disk, self.accept_loss, self.rebuild_region)
-        self.backups = Backups(self, seed)
+        self.backups, self.copies = Backups(self, seed), Copies(self, seed)
         self.items, self.deleted, self.written = set(), set(), 0
         self.tables = [*FILES, "pairs"]
         self.has_crashed = False  # since the cluster last settled, so the table in memory may have lost items
@@ -349,8 +350,10 @@ class Operator:
             self.add_engines(first)
         self.write()
         self.snapshot(self.site.nodes)
+        self.copies.compare()
         if first.programs != BIN:
             self.upgrade()
+            self.copies.compare()
 
     def add_engines(self, node):
         for name in ENGINES:
@@ -381,7 +384,11 @@ class Operator:
                 with contextlib.nullcontext() if harms else self.backups.beside():
                     procedure()
                     self.settle()
+                self.copies.compare()
             for table in self.rng.sample(self.restorable(), steps - 1):
                 self.backups.restore(table)
+            self.copies.compare()
         except AssertionError as error:
             raise AssertionError("\n".join([*self.story, str(error)])) from error
+        finally:
+            self.copies.close()
