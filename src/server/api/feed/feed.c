@@ -92,8 +92,9 @@ static void name_silent(struct rf_feed *feed)
     size_t                size = 0;
     for (uint32_t i = 0; i < ring->n_members && size < sizeof(names); i++) {
         if (feed->cursor.members[i].log == RF_FEED_SILENT && feed->cursor.members[i].region != 0) {
-            size += (size_t)snprintf(names + size, sizeof(names) - size, "%s%s",
-                                     size == 0 ? "" : ", ", ring->members[i].name);
+            size += (size_t)snprintf(
+                names + size, sizeof(names) - size, "%s%s%s", size == 0 ? "" : ", ",
+                rf_ring_is_former_id(ring, i) ? "the lost disk of " : "", ring->members[i].name);
         }
     }
     feed->rc = RF_QUORUM_UNAVAILABLE;
