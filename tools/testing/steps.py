@@ -74,7 +74,7 @@ def soak(name: str, arguments: str, old: str = "") -> Step:
 
 LINTERS = ("clang", "rust", "go", "linters", "ruff")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
-                 "openapi-typescript")
+                 "openapi-typescript", "jq")
 CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
 FAULTY_PLUGINS = "bad_plugins quarantine"
 KUBERNETES, AARCH64 = "tests/packages/test_kubernetes.py", "tests/packages/test_aarch64.py"
@@ -100,7 +100,7 @@ ADDED_BY_RELEASE = {
     "abi": [suite("abi", ("abi",), IN_FULL, tools=("clang", "c++"), workers=0)],
     "cluster": [*in_parts(2, "cluster", ("cluster",), IN_FULL, "dev", "", CLUSTER_TOOLS),
                 *(on_engine(f"sanitized-{engine}", engine, "sample", "dev") for engine in ENGINES)],
-    "fault": [suite("fault", ("fault",), IN_FULL, tools=("go",))],
+    "fault": [suite("fault", ("fault",), IN_FULL, tools=("go", "jq"))],
     "sim": [Step("sim", "tools/test_sim.sh full", ("release",))],
     "fuzz": [Step("fuzz", "tools/test_fuzz.sh", ("fuzz fuzzers",), ("clang",))],
     "clang": [Step("clang", "./dev build clang", tools=("clang",)), LINT],
