@@ -260,11 +260,12 @@ def calls_of_8fd73e1c(probe):
                  "incr mug-count", "ls --prefix mug --count", "del --prefix mug- --yes", "backup create --to chosen --table default",
                  "backup prune --from chosen --keep-last 1"):
         probe.run(f"{line} -o json")
-    probe.run("import --save-cursor cursor", probe.run("changes --prefix mug --cursor-file feed --once"))
+    changes = probe.run("changes --prefix mug --cursor-file feed --once")
     probe.run("import --key-field id", '[{"id":"row","size":1}]')
     probe.run("export --prefix row --readable")
     with Cluster(nodes=2, regions=2, programs=probe.cluster.programs) as cluster:
         far = Probe(cluster)
+        far.run("import --save-cursor cursor", changes)
         regions_of_8fd73e1c(far)
         probe.lines |= far.lines
 
