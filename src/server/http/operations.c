@@ -414,6 +414,7 @@ static void note_time(const struct rf_item_op *op)
 
 void rf_http_reply(struct rf_shard_host *host, const struct rf_reply *reply)
 {
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): the core knows the operation only as a number. */
     struct rf_item_op *op = (struct rf_item_op *)(uintptr_t)reply->client;
     rf_assert(op->magic == RF_ITEM_OP_MAGIC && op->state == RF_OP_RUNNING);
     rf_assert(op->exchange->magic == RF_EXCHANGE_MAGIC && op->exchange->host == host);
