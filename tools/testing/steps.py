@@ -121,6 +121,7 @@ ADDED_BY_RELEASE = {
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
     "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"), soak("upgrade-0.3", "upgrade"),
                 replace(soak("clients-0.3", "clients"), tools=("go",))],
+    "fleet": [soak("fleet", "fleet")],
     "seeds": [soak("seeds", "sim 300")],
     "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 12", old="f701b920"),
                  soak("careless-0.3", "careless 16")],
