@@ -92,7 +92,8 @@ def test_check_explains_global_variables(tmp_path):
 @pytest.mark.parametrize("plugin", ["plugins/conflict-lww", "plugins/compaction-stl", "plugins/compaction-leveled",
                                     "plugins/conflict-siblings", "plugins/compaction-time-window", "plugins/placement-rack",
                                     "plugins/placement-simple", "test-plugins/conflict-largest", "plugins/conflict-json-merge",
-                                    "plugins/conflict-crdt", "test-plugins/conflict-score"])
+                                    "plugins/conflict-crdt", "test-plugins/conflict-score",
+                                    pytest.param("plugins/placement-copysets", marks=pytest.mark.slow)])
 def test_check_accepts(plugin, tmp_path):
     """Plugins without a fault pass, and the check prints what a call costs."""
     report = run(BIN / "ringfort", "plugin", "check", LIB / f"{plugin}.so", "--cases", 300, cwd=tmp_path)

@@ -22,9 +22,9 @@
 bool rf_tables_is_shipped(const char *plugin)
 {
     static const char *const names[] = {
-        "compaction-leveled", "compaction-stl",      "compaction-time-window",
-        "conflict-crdt",      "conflict-json-merge", "conflict-lww",
-        "conflict-siblings",  "placement-rack",      "placement-simple"};
+        "compaction-leveled",  "compaction-stl",  "compaction-time-window", "conflict-crdt",
+        "conflict-json-merge", "conflict-lww",    "conflict-siblings",      "placement-copysets",
+        "placement-rack",      "placement-simple"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(names[i], plugin) == 0) {
             return true;

@@ -1,0 +1,429 @@
+/* placement-copysets: each node shares its keys with few others, so that two dead nodes rarely have a key in common (Cidon et al.,
+ * "Copysets", USENIX ATC 2013).
+ *
+ * The ring is cut into equal slices, and the positions of a slice are placed together, as one *stretch*. Each of them draws a lot
+ * for its node. The lowest lots win, as far as racks and room allow; after them come those of the following stretches. README.md has the
+ * reasons.
+ *
+ * Stored data depends on every constant and every rounding here. Other answers need a plugin with another name. */
+#include <ringfort/plugin.h>
+#include <stdbool.h>
+
+struct options {
+    int64_t slices;
+};
+
+#define NONE UINT16_MAX
+#define WHOLE (UINT64_C(1) << 48) /* one copy of everything: the ring's tokens / 2^16 */
+#define ONE INT64_C(65536)        /* as a factor */
+#define NEAR (ONE / 16)
+#define GOLDEN UINT64_C(0x9e3779b97f4a7c15) /* 2^64 / the golden ratio */
+#define MOST_PERCENT 118u                   /* of its share: a node is full */
+#define LEAST_PERCENT 66u                   /* a node with less takes from others */
+#define SLICING_BEGINS 100u                 /* slices per node */
+#define SLICING_ENDS 35u
+
+/* A node or a rack, among which copies are shared out. */
+struct claim {
+    uint64_t share; /* of the copies, in the unit of WHOLE */
+    uint32_t weight;
+    bool     is_open;
+};
+
+struct node {
+    uint64_t seed; /* from its tokens, which a node that replaces it inherits */
+    uint64_t draw; /* its latest lot */
+    uint64_t lot;  /* its lowest one in `stretch` */
+    uint64_t held, least, most;
+    uint32_t stretch; /* the nearest one in which it has a position */
+    uint16_t rack;
+    uint16_t next, before; /* in the queue */
+    bool     is_chosen;
+};
+
+struct rack {
+    uint32_t weight;
+    uint32_t factor; /* of its lots, below 2 * ONE */
+    uint16_t n_nodes, n_chosen;
+};
+
+struct state {
+    const struct rf_placement_in *in;
+    uint16_t                     *replicas;
+    struct node                  *nodes;
+    struct rack                  *racks;
+    struct claim                 *node_claims, *rack_claims;
+    uint16_t *rounds;    /* for each copy: how many earlier ones its rack may have */
+    uint64_t  slice;     /* tokens of each */
+    uint64_t  n_sliced;  /* slices whose positions are placed together */
+    uint32_t  stretches; /* that were entered so far */
+    uint16_t  queue;     /* all nodes, in the order of their stretches */
+};
+
+/* The positions from `first` to before `end`. */
+struct stretch {
+    uint32_t first, end;
+};
+
+/* ---- Shares --------------------------------------------------------------------------------- */
+
+/* Adds an amount to the open claims by their weights, but at most a whole copy to each. */
+static void share_out(struct claim *claims, uint32_t n, uint64_t amount)
+{
+    for (;;) {
+        struct claim *largest = NULL;
+        uint64_t      weights = 0;
+        for (struct claim *claim = claims; claim != claims + n; claim++) {
+            if (claim->is_open) {
+                weights += claim->weight;
+                largest = largest == NULL || claim->weight > largest->weight ? claim : largest;
+            }
+        }
+        if (weights == 0) {
+            return;
+        }
+        if (amount / weights * largest->weight <= WHOLE) {
+            for (uint32_t i = 0; i < n; i++) {
+                claims[i].share += claims[i].is_open ? amount / weights * claims[i].weight : 0;
+            }
+            return;
+        }
+        largest->share += WHOLE;
+        largest->is_open = false;
+        amount -= WHOLE;
+    }
+}
+
+/* In each round, every rack that has another node gets a copy. In the last one there may be too few. They go by what the
+ * racks still lack of the share that their weights stand for. */
+static void share_among_racks(struct state *state)
+{
+    const struct rf_placement_in *in = state->in;
+    uint32_t                      copy = 0;
+    for (uint16_t round = 0; copy < in->copies; round++) {
+        uint64_t amount = 0;
+        for (uint32_t r = 0; r < in->n_racks; r++) {
+            uint32_t due = state->racks[r].weight * in->copies, got = round * in->n_positions;
+            state->rack_claims[r].weight = due > got ? due - got : 1;
+            state->rack_claims[r].is_open = state->racks[r].n_nodes > round;
+            if (state->rack_claims[r].is_open && copy < in->copies) {
+                state->rounds[copy++] = round;
+                amount += WHOLE;
+            }
+        }
+        share_out(state->rack_claims, in->n_racks, amount);
+    }
+}
+
+/* A rack wins only one copy of a round, however many good lots it has. So large racks would get too little, and small ones would hit
+ * their bounds, at which joins move much. The lots of a rack are therefore scaled by how far its share of the last round is from the mean.
+ * Racks near the mean are left alone, since each change of a factor moves data, too. */
+static void set_factors(struct state *state)
+{
+    int64_t sum = 0, n = 0;
+    for (uint32_t r = 0; r < state->in->n_racks; r++) {
+        if (state->racks[r].n_nodes > state->rounds[state->in->copies - 1]) {
+            sum += (int64_t)state->rack_claims[r].share;
+            n++;
+        }
+    }
+    for (uint32_t r = 0; r < state->in->n_racks; r++) {
+        int64_t above = 0;
+        if (n != 0 && state->racks[r].n_nodes > state->rounds[state->in->copies - 1]) {
+            above = ((int64_t)state->rack_claims[r].share - sum / n) / ((int64_t)WHOLE / ONE);
+        }
+        int64_t ignored = above > NEAR ? NEAR : above < -NEAR ? -NEAR : above;
+        state->racks[r].factor = (uint32_t)(ONE - (above - ignored));
+    }
+}
+
+/* Each join changes all shares a little, and all nodes that are at a bound would pass on a few keys. So bounds move in steps of about one
+ * percent, each node's at another time. */
+static uint64_t bound_of(const struct node *node, uint64_t share, uint32_t percent)
+{
+    uint64_t exact = share / 100 * percent, step = 1;
+    while (step <= exact / 128) {
+        step *= 2;
+    }
+    return exact - (exact + node->seed) % step;
+}
+
+static void set_bounds(struct state *state)
+{
+    const struct rf_placement_in *in = state->in;
+    share_among_racks(state);
+    for (uint32_t r = 0; r < in->n_racks; r++) {
+        for (uint32_t i = 0; i < in->n_nodes; i++) {
+            state->node_claims[i].is_open = state->nodes[i].rack == r;
+        }
+        share_out(state->node_claims, in->n_nodes, state->rack_claims[r].share);
+    }
+    for (uint32_t i = 0; i < in->n_nodes; i++) {
+        struct node *node = &state->nodes[i];
+        node->least = bound_of(node, state->node_claims[i].share, LEAST_PERCENT);
+        node->most = bound_of(node, state->node_claims[i].share, MOST_PERCENT);
+    }
+}
+
+/* ---- Stretches and lots --------------------------------------------------------------------- */
+
+/* While slices have only a few positions each, they save no partners, and each new position would shift their borders. So they come into
+ * use one after another as the cluster grows. */
+static uint64_t count_sliced(uint64_t slices, uint64_t n_nodes)
+{
+    if (slices >= n_nodes * SLICING_BEGINS) {
+        return 0;
+    }
+    return slices * (n_nodes * SLICING_BEGINS - slices) /
+           (n_nodes * (SLICING_BEGINS - SLICING_ENDS));
+}
+
+/* Steps back to the stretch before: a slice, or a single position where slices are not in use. False: there is none. */
+static bool step_back(const struct state *state, struct stretch *stretch)
+{
+    const uint64_t *tokens = state->in->tokens;
+    if (stretch->first == 0) {
+        return false;
+    }
+    stretch->end = stretch->first--;
+    uint64_t slice = tokens[stretch->first] / state->slice;
+    while (slice < state->n_sliced && stretch->first != 0 &&
+           tokens[stretch->first - 1] >= slice * state->slice) {
+        stretch->first--;
+    }
+    return true;
+}
+
+/* Each lap goes backwards around the ring, and draws the same lots. */
+static struct stretch begin_lap(struct state *state)
+{
+    for (uint32_t i = 0; i < state->in->n_nodes; i++) {
+        state->nodes[i].draw = state->nodes[i].seed;
+    }
+    return (struct stretch){state->in->n_positions, state->in->n_positions};
+}
+
+/* Steps of the golden ratio spread a node's lots evenly, so all nodes of one weight have equally many good ones. */
+static uint64_t draw_lot(struct node *node)
+{
+    node->draw += GOLDEN;
+    return node->draw;
+}
+
+static void move_to_front(struct state *state, uint16_t i)
+{
+    struct node *node = &state->nodes[i];
+    if (state->queue == i) {
+        return;
+    }
+    state->nodes[node->before].next = node->next;
+    if (node->next != NONE) {
+        state->nodes[node->next].before = node->before;
+    }
+    state->nodes[state->queue].before = i;
+    node->next = state->queue;
+    state->queue = i;
+}
+
+/* The nodes of the stretch draw their lots, and go to the front of the queue. */
+static void enter(struct state *state, struct stretch stretch)
+{
+    state->stretches++;
+    for (uint32_t p = stretch.first; p < stretch.end; p++) {
+        struct node *node = &state->nodes[state->in->owners[p]];
+        uint64_t     lot = draw_lot(node) / (2 * ONE) * state->racks[node->rack].factor;
+        node->lot = node->stretch != state->stretches || lot < node->lot ? lot : node->lot;
+        node->stretch = state->stretches;
+        move_to_front(state, state->in->owners[p]);
+    }
+}
+
+/* ---- Choice --------------------------------------------------------------------------------- */
+
+/* 0: the node has room. Racks may force a copy on full nodes, which then fill up evenly. */
+static uint64_t excess_of(const struct node *node)
+{
+    return node->held < node->most ? 0 : 1 + (node->held - node->most) / (node->most / 16 + 1);
+}
+
+/* Of the nodes that the racks allow: the least excess, then the nearest stretch, then the lowest lot. */
+static uint16_t find_best(const struct state *state, uint16_t round)
+{
+    const struct node *best = &state->nodes[state->queue];
+    uint64_t           least_excess = UINT64_MAX;
+    for (uint16_t i = state->queue; i != NONE; i = state->nodes[i].next) {
+        const struct node *node = &state->nodes[i];
+        bool               is_as_near = node->stretch == best->stretch;
+        if (least_excess == 0 && !is_as_near) {
+            break;
+        }
+        if (node->is_chosen || state->racks[node->rack].n_chosen > round) {
+            continue;
+        }
+        uint64_t excess = excess_of(node);
+        if (excess < least_excess ||
+            (excess == least_excess && is_as_near && node->lot < best->lot)) {
+            best = node;
+            least_excess = excess;
+        }
+    }
+    return (uint16_t)(best - state->nodes);
+}
+
+static void choose(struct state *state, uint16_t *ret_row)
+{
+    for (uint32_t copy = 0; copy < state->in->copies; copy++) {
+        ret_row[copy] = find_best(state, state->rounds[copy]);
+        state->nodes[ret_row[copy]].is_chosen = true;
+        state->racks[state->nodes[ret_row[copy]].rack].n_chosen++;
+    }
+    for (uint32_t copy = 0; copy < state->in->copies; copy++) {
+        state->nodes[ret_row[copy]].is_chosen = false;
+        state->racks[state->nodes[ret_row[copy]].rack].n_chosen = 0;
+    }
+}
+
+static uint16_t *row_of(const struct state *state, uint32_t position)
+{
+    return state->replicas + (size_t)position * state->in->copies;
+}
+
+static uint64_t width_of(const struct state *state, uint32_t position)
+{
+    return rf_width(state->in, position) >> 16;
+}
+
+/* A node that becomes full leaves the rest of the stretch to the next best. */
+static void place_stretch(struct state *state, struct stretch stretch)
+{
+    const uint16_t *chosen = NULL;
+    bool            must_choose = true;
+    for (uint32_t p = stretch.first; p < stretch.end; p++) {
+        uint16_t *row = row_of(state, p);
+        if (must_choose) {
+            choose(state, row);
+            chosen = row;
+            must_choose = false;
+        }
+        for (uint32_t copy = 0; copy < state->in->copies; copy++) {
+            struct node *node = &state->nodes[chosen[copy]];
+            uint64_t     excess = excess_of(node);
+            row[copy] = chosen[copy];
+            node->held += width_of(state, p);
+            must_choose = must_choose || excess_of(node) != excess;
+        }
+    }
+}
+
+/* ---- Nodes that have won too little --------------------------------------------------------- */
+
+static uint32_t count_in_rack(const struct state *state, const uint16_t *row, uint16_t rack)
+{
+    uint32_t n = 0;
+    for (uint32_t copy = 0; copy < state->in->copies; copy++) {
+        n += state->nodes[row[copy]].rack == rack;
+    }
+    return n;
+}
+
+/* Gives the node the last copy of the position that its holder can spare, if the racks stay as even. */
+static void take_copy(struct state *state, uint16_t taker, uint32_t position)
+{
+    uint16_t *row = row_of(state, position), *spare = NULL;
+    uint16_t  rack = state->nodes[taker].rack;
+    uint64_t  width = width_of(state, position);
+    for (uint32_t copy = 0; copy < state->in->copies; copy++) {
+        const struct node *holder = &state->nodes[row[copy]];
+        if (row[copy] == taker) {
+            return;
+        }
+        if (holder->held >= holder->least + width &&
+            (holder->rack == rack ||
+             count_in_rack(state, row, holder->rack) > count_in_rack(state, row, rack))) {
+            spare = &row[copy];
+        }
+    }
+    if (spare != NULL) {
+        state->nodes[*spare].held -= width;
+        state->nodes[taker].held += width;
+        *spare = taker;
+    }
+}
+
+/* Such nodes take the stretches in which they have lost with a lot up to `highest`. */
+static void top_up(struct state *state, uint64_t highest)
+{
+    for (struct stretch stretch = begin_lap(state); step_back(state, &stretch);) {
+        for (uint32_t p = stretch.first; p < stretch.end; p++) {
+            uint16_t     taker = state->in->owners[p];
+            struct node *node = &state->nodes[taker];
+            bool         takes = draw_lot(node) <= highest;
+            for (uint32_t q = stretch.first; takes && q < stretch.end && node->held < node->least;
+                 q++) {
+                take_copy(state, taker, q);
+            }
+        }
+    }
+}
+
+/* ---- The whole ring ------------------------------------------------------------------------- */
+
+/* The finalizer of SplitMix64. */
+static uint64_t mix(uint64_t x)
+{
+    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
+    return x ^ x >> 31;
+}
+
+static void read_nodes(struct state *state)
+{
+    const struct rf_placement_in *in = state->in;
+    for (uint32_t i = 0; i < in->n_nodes; i++) {
+        const struct rf_node *given = rf_node(in, i);
+        state->nodes[i] = (struct node){.rack = (uint16_t)given->rack,
+                                        .next = (uint16_t)(i + 1 == in->n_nodes ? NONE : i + 1),
+                                        .before = (uint16_t)(i == 0 ? NONE : i - 1)};
+        state->node_claims[i].weight = given->weight;
+        state->racks[given->rack].weight += given->weight;
+        state->racks[given->rack].n_nodes++;
+    }
+    for (uint32_t p = 0; p < in->n_positions; p++) {
+        state->nodes[in->owners[p]].seed += mix(in->tokens[p]);
+    }
+}
+
+static int32_t place(const struct rf_placement_in *in, struct rf_placement_out *out)
+{
+    uint64_t     slices = (uint64_t)((const struct options *)in->options)->slices;
+    struct state state = {.in = in,
+                          .replicas = out->replicas,
+                          .nodes = rf_alloc(in->arena, in->n_nodes, sizeof(struct node)),
+                          .racks = rf_alloc(in->arena, in->n_racks, sizeof(struct rack)),
+                          .node_claims = rf_alloc(in->arena, in->n_nodes, sizeof(struct claim)),
+                          .rack_claims = rf_alloc(in->arena, in->n_racks, sizeof(struct claim)),
+                          .rounds = rf_alloc(in->arena, in->copies, sizeof(uint16_t)),
+                          .slice = UINT64_MAX / slices + 1,
+                          .n_sliced = count_sliced(slices, in->n_nodes)};
+    if (state.nodes == NULL || state.racks == NULL || state.node_claims == NULL ||
+        state.rack_claims == NULL || state.rounds == NULL) {
+        return rf_fail(&out->error, RF_FAILED, "too many nodes for the arena");
+    }
+    read_nodes(&state);
+    set_bounds(&state);
+    set_factors(&state);
+    for (struct stretch stretch = begin_lap(&state); step_back(&state, &stretch);) {
+        enter(&state, stretch); /* the end of the ring is followed by its beginning */
+    }
+    for (struct stretch stretch = begin_lap(&state); step_back(&state, &stretch);) {
+        enter(&state, stretch);
+        place_stretch(&state, stretch);
+    }
+    top_up(&state, UINT64_MAX / 16); /* with all lots, they would crowd into the first stretches */
+    top_up(&state, UINT64_MAX);
+    return RF_OK;
+}
+
+RF_PLACEMENT_PLUGIN("placement-copysets", "1.0.0", .place = place);
+RF_INT(slices, 7000, 16, 32768,
+       "parts of the ring with the same replicas; about six for each node");
