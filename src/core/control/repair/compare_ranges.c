@@ -15,24 +15,37 @@
 #define REST_US 100000u /* at least, before the next comparison of a pair that is not equal yet */
 /* After a group with only lost ranges, the old ranges rest so many times as long as it took. */
 #define LOST_RESTS 4u
+/* Stores list the versions of 20 seconds, so the sums of such a round need no rows. That is worth it for the partners of placement-copysets. */
+#define IN_MEMORY_US 15000000u
+#define PARTNERS_FEW 56u
 
 static struct rf_repair_pair *own_pair(struct rf_control *control)
 {
     return rf_repair_pair(&control->repair, control->repair.own.table, control->repair.own.partner);
 }
 
-/* Between two comparisons of replicas that are equal. In a cluster of 1,200 nodes each has 750 partners, and shares one or two ranges
+uint64_t rf_repair_round_us(uint32_t n_partners, uint32_t n_pairs, uint32_t n_tables)
+{
+    /* A table with few partners is not slowed down by one with hundreds. That at most doubles the comparisons of a node. */
+    uint64_t if_all_alike = (uint64_t)n_partners * n_tables;
+    uint64_t pairs_us = (if_all_alike < n_pairs ? if_all_alike : n_pairs) * PAIR_US;
+    uint64_t many_us =
+        n_partners > PARTNERS_MANY ? (uint64_t)(n_partners - PARTNERS_MANY) * PARTNER_US : 0;
+    if (n_partners <= PARTNERS_FEW && many_us > IN_MEMORY_US) {
+        many_us = IN_MEMORY_US;
+    }
+    return many_us > pairs_us ? many_us : pairs_us;
+}
+
+/* Between two comparisons of replicas that are equal. Among 1,200 nodes placement-rack gives each 750 partners, and one or two ranges
  * with each: with the interval of small clusters they would do little else. Many ranges are compared together only while their marks
  * are recent. */
 static uint64_t interval_us(const struct rf_control *control, const struct rf_repair_pair *pair)
 {
+    const struct rf_repair *repair = &control->repair;
     uint64_t max_us = pair->status.ranges <= pair->group ? ROUND_MAX_US : RECENT_MAX_US;
-    uint32_t n_partners = rf_repair_partners(&control->repair, pair->status.table);
-    uint64_t round_us = (uint64_t)control->repair.n_pairs * PAIR_US;
-    if (n_partners > PARTNERS_MANY) {
-        uint64_t many_us = (uint64_t)(n_partners - PARTNERS_MANY) * PARTNER_US;
-        round_us = many_us > round_us ? many_us : round_us;
-    }
+    uint64_t round_us = rf_repair_round_us(rf_repair_partners(repair, pair->status.table),
+                                           repair->n_pairs, repair->n_tables);
     round_us = round_us > max_us ? max_us : round_us;
     return round_us > control->config.repair_interval_us ? round_us
                                                          : control->config.repair_interval_us;

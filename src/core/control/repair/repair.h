@@ -78,6 +78,9 @@ void     rf_repair_run(struct rf_control *control); /* at the end of every step 
 uint64_t rf_repair_wake_us(const struct rf_control *control);
 
 /* --- compare_ranges.c */
+/* The least time between two comparisons with one partner, before the limits and repair.interval.
+ * @param n_partners in the table @param n_pairs of partner and table, in all `n_tables` */
+uint64_t rf_repair_round_us(uint32_t n_partners, uint32_t n_pairs, uint32_t n_tables);
 /* Begins a comparison; its end sets when the next one of the pair is due. */
 void rf_repair_begin(struct rf_control *control, struct rf_repair_pair *pair);
 /* As rf_control_region_equal, by the marks alone. */

@@ -568,6 +568,17 @@ static void a_command_does_not_wait_for_the_interval(void **state)
     stop(bench);
 }
 
+/* A table with the few partners of placement-copysets is compared while the stores still list its versions, also beside a table with
+ * hundreds. Many partners, or many tables, still make rounds longer. */
+static void few_partners_are_compared_often(void **state)
+{
+    (void)state;
+    assert_int_equal(15 * RF_SECOND_US, rf_repair_round_us(46, 46, 1));
+    assert_int_equal(15 * RF_SECOND_US, rf_repair_round_us(35, 35 + 750, 2));
+    assert_int_equal(730 * RF_SECOND_US, rf_repair_round_us(750, 35 + 750, 2));
+    assert_int_equal(20 * RF_SECOND_US, rf_repair_round_us(2, 100, 50));
+}
+
 /* The error of one partner stays in the status while comparisons with the other one succeed, and ends with its cause. */
 static void errors_stay_visible(void **state)
 {
@@ -921,6 +932,7 @@ int main(void)
         cmocka_unit_test(a_stream_of_old_writes),
         cmocka_unit_test(any_absence_ends_in_ten_seconds),
         cmocka_unit_test(a_command_does_not_wait_for_the_interval),
+        cmocka_unit_test(few_partners_are_compared_often),
         cmocka_unit_test(errors_stay_visible),
         cmocka_unit_test(hostile_questions),
     };
