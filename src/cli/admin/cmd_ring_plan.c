@@ -39,7 +39,7 @@ static const struct rf_cli_option option_table[] = {
     {"option", "NAME=VALUE", "option of the plugin, as in a table file; may be repeated",
      .take = take_plugin_option, .repeats = true},
     {"copies", "N", "replicas of each item; default those of the table, or 3",
-     .count = &options.copies, .max = 16},
+     .count = &options.copies, .max = RF_COPIES_MAX},
     {"racks", "N,N,...", "instead of asking a node: a cluster with so many nodes in each rack",
      .text = &options.racks},
     {0},
@@ -270,6 +270,7 @@ static struct rf_plugin_use *load_plugin(struct rf_registry *registry, const cha
 static bool make_plan(struct rf_plugin_use *use, struct plan *plan)
 {
     uint32_t owners = plan->ring->n_owners;
+    uint32_t quorum_before = plan->quorum < plan->n_before ? plan->quorum : plan->n_before;
     if (options.copies != 0) {
         plan->copies = (uint32_t)options.copies;
         plan->quorum = plan->copies / 2 + 1;
@@ -287,21 +288,32 @@ static bool make_plan(struct rf_plugin_use *use, struct plan *plan)
         plan->moved =
             rf_placement_moved(plan->ring, plan->before, plan->n_before, plan->after, plan->copies);
         done = done && rf_ok(rf_placement_report(plan->ring, plan->before, plan->n_before,
-                                                 plan->quorum, &plan->report_before));
+                                                 quorum_before, &plan->report_before));
     }
     return done;
 }
 
 /* ---- Output ------------------------------------------------------------------------------- */
 
+/* Two decimals, or as many as two digits of a small number need. */
+static int decimals_of(double number)
+{
+    int decimals = 2;
+    while (number > 0 && number < 0.1) {
+        number *= 10;
+        decimals++;
+    }
+    return decimals;
+}
+
 static void print_row(const struct plan *plan, const char *what, double before, double after,
                       const char *unit)
 {
-    printf("%-42s", what);
+    printf("%-40s", what);
     if (plan->before != NULL) {
-        printf("%9.2f%-4s", before, unit);
+        printf("%11.*f%-2s", decimals_of(before), before, unit);
     }
-    printf("%9.2f%s\n", after, unit);
+    printf("%11.*f%s\n", decimals_of(after), after, unit);
 }
 
 static void print_outage(const struct plan *plan, const char *what, const struct rf_outage *before,
@@ -311,6 +323,10 @@ static void print_outage(const struct plan *plan, const char *what, const struct
     if (before->chance != 0 || after->chance != 0) {
         print_row(plan, "    chance that any key has none", before->chance * 100,
                   after->chance * 100, " %");
+    }
+    if (before->struck != 0 || after->struck != 0) {
+        print_row(plan, "    keys that have none in that case", before->struck * 100,
+                  after->struck * 100, " %");
     }
 }
 
@@ -326,6 +342,10 @@ static void print_text(const struct plan *plan)
     printf("%s\n", options.placement);
     print_row(plan, "fullest node, of its share", before->fullest * 100, after->fullest * 100,
               " %");
+    print_row(plan, "emptiest node, of its share", before->emptiest * 100, after->emptiest * 100,
+              " %");
+    print_row(plan, "partners of a node, on average", before->partners, after->partners, "");
+    print_row(plan, "  at most", before->most_partners, after->most_partners, "");
     for (uint32_t n = RF_COPIES_MAX; n >= 1; n--) {
         snprintf(text, sizeof(text), "keys with copies in %u rack%s", n, n == 1 ? "" : "s");
         if (before->in_racks[n] != 0 || after->in_racks[n] != 0) {
@@ -333,7 +353,8 @@ static void print_text(const struct plan *plan)
         }
     }
     if (plan->before != NULL) {
-        printf("%-55s%9.2f %%\n", "copies that move to another node", plan->moved * 100);
+        printf("%-55s%9.*f %%\n", "copies that move to another node",
+               decimals_of(plan->moved * 100), plan->moved * 100);
     }
     printf("\nkeys without a quorum when\n");
     for (uint32_t n = 1; n <= RF_REPORT_NODES_MAX && n <= plan->ring->n_owners; n++) {
@@ -354,12 +375,14 @@ static json_t *json_of(const struct rf_placement_report *report)
     }
     for (uint32_t n = 1; n <= RF_REPORT_NODES_MAX; n++) {
         json_array_append_new(nodes,
-                              json_pack("{s:i,s:f,s:f}", "failed", (int)n, "data",
-                                        report->nodes[n].data, "chance", report->nodes[n].chance));
+                              json_pack("{s:i,s:f,s:f,s:f}", "failed", (int)n, "data",
+                                        report->nodes[n].data, "chance", report->nodes[n].chance,
+                                        "data_if_any", report->nodes[n].struck));
     }
-    return json_pack("{s:f,s:o,s:{s:o,s:{s:f,s:f}}}", "fullest", report->fullest, "spread", racks,
-                     "without_quorum", "nodes", nodes, "rack", "data", report->rack.data, "chance",
-                     report->rack.chance);
+    return json_pack("{s:f,s:f,s:{s:f,s:i},s:o,s:{s:o,s:{s:f,s:f}}}", "fullest", report->fullest,
+                     "emptiest", report->emptiest, "partners", "mean", report->partners, "most",
+                     (int)report->most_partners, "spread", racks, "without_quorum", "nodes", nodes,
+                     "rack", "data", report->rack.data, "chance", report->rack.chance);
 }
 
 static void print_json(const struct plan *plan)

@@ -10,17 +10,21 @@
 struct rf_outage {
     double data;   /* share of the data, on average; for racks: when the worst one fails */
     double chance; /* that any data is without a quorum */
+    double struck; /* for nodes: `data`, on average over only the failures that strike any */
 };
 
 struct rf_placement_report {
-    double fullest; /* what the fullest node holds, of the share that its vnodes stand for */
-    double in_racks[RF_COPIES_MAX + 1]; /* share of the data that has copies in so many racks */
+    double   fullest; /* what the fullest node holds, of the share that its vnodes stand for */
+    double   emptiest;
+    double   partners; /* other nodes with which a node shares keys, on average */
+    uint32_t most_partners;
+    double   in_racks[RF_COPIES_MAX + 1]; /* share of the data that has copies in so many racks */
     struct rf_outage nodes[RF_REPORT_NODES_MAX + 1]; /* when so many nodes fail */
     struct rf_outage rack;                           /* when a rack fails */
 };
 
-/* Simulates failures with a fixed seed: equal placements give equal reports.
- * @param replicas `copies` members for each position. @param quorum copies that must be left. Returns RF_OK or
+/* All figures are exact, but for the chance with three failed nodes in a large cluster. That is sampled with a fixed seed.
+ * @param replicas `copies` members for each position. @param quorum 1 … copies, which must be left. Returns RF_OK or
  * RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_placement_report(const struct rf_ring *ring,
                                                 const uint16_t *replicas, uint32_t copies,

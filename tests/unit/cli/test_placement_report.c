@@ -49,6 +49,10 @@ static void failures_are_counted(void **state)
     struct rf_ring            *ring = make_ring(6, 3);
     struct rf_placement_report report = report_of(ring, row);
     assert_near(2, report.fullest);
+    assert_near(0, report.emptiest);
+    assert_near(1, report.partners);
+    assert_int_equal(2, report.most_partners);
+    assert_near(1, report.nodes[2].struck);
     assert_near(1, report.in_racks[3]);
     assert_near(0, report.nodes[1].chance);
     assert_near(3.0 / 15, report.nodes[2].data);
@@ -61,6 +65,50 @@ static void failures_are_counted(void **state)
     assert_near(1, report.in_racks[2]);
     assert_near(1, report.rack.data);
     assert_near(0.5, report.rack.chance);
+    rf_ring_drop(ring);
+}
+
+/* The report counts what trying every set of failed nodes finds, for all numbers of copies and quorums. One node has no data. */
+static void check_against_all_failures(const struct rf_ring *ring, uint32_t copies, uint32_t quorum)
+{
+    static const double        n_sets[] = {1, 8, 28, 56};
+    uint16_t                   replicas[POSITIONS_MAX * 5];
+    struct rf_outage           found[RF_REPORT_NODES_MAX + 1] = {0};
+    struct rf_placement_report report;
+    for (uint32_t i = 0; i < ring->n_tokens * copies; i++) {
+        replicas[i] = (uint16_t)((i / copies % 3 * 2 + i % copies) % 7);
+    }
+    assert_rc_ok(rf_placement_report(ring, replicas, copies, quorum, &report));
+    for (uint32_t failed = 1; failed < 256; failed++) {
+        uint32_t n = (uint32_t)__builtin_popcount(failed);
+        double   lost = 0;
+        for (uint32_t p = 0; p < ring->n_tokens; p++) {
+            uint32_t left = copies;
+            for (uint32_t i = 0; i < copies; i++) {
+                left -= failed >> replicas[p * copies + i] & 1;
+            }
+            lost += left < quorum ? rf_ring_width(ring, p) : 0;
+        }
+        if (n <= RF_REPORT_NODES_MAX) {
+            found[n].data += lost / n_sets[n];
+            found[n].chance += (lost > 0) / n_sets[n];
+        }
+    }
+    for (uint32_t n = 1; n <= RF_REPORT_NODES_MAX; n++) {
+        assert_near(found[n].data * 1e6, report.nodes[n].data * 1e6);
+        assert_near(found[n].chance * 1e6, report.nodes[n].chance * 1e6);
+    }
+}
+
+static void chances_are_exact(void **state)
+{
+    struct rf_ring *ring = make_ring(8, 3);
+    (void)state;
+    for (uint32_t copies = 1; copies <= 5; copies++) {
+        for (uint32_t quorum = 1; quorum <= copies; quorum++) {
+            check_against_all_failures(ring, copies, quorum);
+        }
+    }
     rf_ring_drop(ring);
 }
 
@@ -86,6 +134,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(failures_are_counted),
+        cmocka_unit_test(chances_are_exact),
         cmocka_unit_test(moved_copies_are_counted),
     };
     return cmocka_run_group_tests_name("placement_report", tests, NULL, NULL);
