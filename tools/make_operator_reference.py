@@ -123,7 +123,7 @@ EXIT_CODES = {
     "2": "Something was not found, or a configuration is not valid.",
     "3": "`get` found several values ([siblings](siblings.md)).",
     "4": "`health` found the cluster [degraded](monitoring.md#the-verdict): it serves all keys, and needs attention.",
-    "5": "`health` found the cluster unavailable: requests fail for some keys, or the node that was asked is not ready.",
+    "5": "`health` found the cluster unavailable: requests fail for some keys, or the node that was asked is not ready. `cluster can-stop` says no.",
     "64": "The command line is wrong.",
     "69": "No server could be reached.",
 }

@@ -3,7 +3,7 @@
 # [ROUNDS] | plugins [FAILURES] | grow [NODES [SEED]] | changes [MINUTES [SEED [NODES]]]. Each round is one fault; 1,000
 # kills take about half an hour.
 # tools/soak.sh sim [SEEDS] [FIRST] does so with simulated clusters. RINGFORT_BIN selects the build.
-# tools/soak.sh upgrade [NODES [SEED]] upgrades a cluster of the last release under load.
+# tools/soak.sh upgrade [NODES [SEED]] upgrades a cluster of the last release under load, and racks [NODES] does so rack by rack.
 # tools/soak.sh fleet [NODES] [--until PHASE] takes the largest cluster that the machine holds through its daily troubles.
 # tools/soak.sh clients runs the clients and the command line of the last release against these nodes, and the reverse.
 # tools/soak.sh careless [SEQUENCES [FIRST [AT_ONCE]]] lets a careless operator restore, wipe, join and upgrade nodes.
@@ -15,12 +15,13 @@ kill | freeze) ;;
 plugins) script=soak_plugins.py default=10000 ;;
 grow) script=soak_grow.py default=24 ;;
 changes) script=soak_changes.py default=10 ;;
-upgrade | careless | clients)
+upgrade | racks | careless | clients)
     if [ "$1" = upgrade ]; then script=soak_upgrade.py default=5; else script=../cluster/soak_careless.py default=300; fi
+    if [ "$1" = racks ]; then script=soak_racks.py default=9; fi
     RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-8fd73e1c}")}
     export RINGFORT_OLD_BIN ;;
 fleet | sim | timing) ;;
-*) echo "usage: ./dev soak kill|freeze|plugins|grow|fleet|changes|upgrade|careless|clients|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;
+*) echo "usage: ./dev soak kill|freeze|plugins|grow|fleet|changes|upgrade|racks|careless|clients|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;
 esac
 export PYTHONPATH=$PWD/tests RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
 if [ "$1" = timing ]; then

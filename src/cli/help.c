@@ -120,7 +120,7 @@ void rf_help_overview(FILE *to)
         "  https_proxy and no_proxy work as for curl; loopback addresses never use a proxy\n"
         "  eval \"$(ringfort dev env)\" sets the variables for a development cluster\n"
         "\nexit codes: 0 done, 1 failed, 2 not found or configuration not valid,\n"
-        "            3 `get` found several values, 4 `health`: degraded, 5 `health`: unavailable,\n"
+        "            3 `get` found several values, 4 `health`: degraded, 5 `health`: unavailable, or `cluster can-stop`: no,\n"
         "            64 used wrongly, 69 no server\n",
         to);
 }

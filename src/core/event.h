@@ -174,9 +174,16 @@ enum rf_topology_command {
     RF_TOPOLOGY_RECOVER, /* goes on without the owners that are dead, when those that live are no majority; after CONFIRM */
     RF_TOPOLOGY_GIVE_UP, /* all members of the region with the id `node` leave for good, at once */
     RF_TOPOLOGY_CONFIRM, /* changes nothing, and is over when all live members serve requests with the present map */
+    RF_TOPOLOGY_PLAN, /* several of JOIN, LEAVE and REPLACE in one map, or none of them */
 };
 
-/* The table, role or token that a command changes. All zero for commands about nodes. */
+/* One of these. `entry` has no name then, and its definition is a list of them, which need not be aligned. */
+struct rf_planned_change {
+    enum rf_topology_command command;
+    uint64_t                 node, instead_of;
+};
+
+/* The table, role or token that a command changes. All zero for commands about one node. */
 struct rf_map_entry {
     const char     *name;
     struct rf_slice definition; /* empty for DROP, and for a GRANT that removes the role or token */

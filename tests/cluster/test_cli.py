@@ -38,7 +38,7 @@ def run(lonely):
 
 def test_help_lists_every_command(run):
     """The help text lists every command of the table, the environment variables and the exit codes."""
-    table = [key.replace("_", " ") for key in re.findall(r"(?m)^COMMAND\(.*, (\w+)\)", (ROOT / "src/cli/commands.def").read_text())]
+    table = [key.replace("_", "[ -]") for key in re.findall(r"(?m)^COMMAND\(.*, (\w+)\)", (ROOT / "src/cli/commands.def").read_text())]
     assert len(table) > 15
     for words in (("--help",), ("help",), ("-h",)):
         done = run(*words)

@@ -43,7 +43,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         incr n --table t; patch n [] --table t; touch n --ttl 1h --table t
         del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info '{PLUGINS}/compaction-stl.so'
         plugin check '{PLUGINS}/conflict-siblings.so' --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
-        cluster cancel; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3
+        cluster cancel; cluster can-stop n4; bench --fill --keys 10 --connections 2; dev remove n4; dev stop n3; dev start n3; dev kill n3; dev start n3
         dev cut main; dev heal"""
     bad = """changes --table none; dev cut none; cluster remove --region none
         init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
@@ -63,7 +63,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
             assert succeeds or value.get("detail") or value.get("problems") or value.get("complete") is False, (line, value)
             tried.append(line)
     commands = [key.replace("_", " ") for key in re.findall(r"(?m)^COMMAND\(.*, (\w+)\)", (ROOT / "src/cli/commands.def").read_text())]
-    assert [name for name in commands if not any(f"{line} ".startswith(f"{name} ") for line in tried)] == ["sim", "completion"]
+    assert [name for name in commands if not any(f"{line} ".replace("-", " ").startswith(f"{name} ") for line in tried)] == ["sim", "completion"]
 
 
 def on_terminal(env, *words):

@@ -88,7 +88,7 @@ def test_examples_of_administration(shared, document):
     for path, methods in document["paths"].items():
         if path.startswith("/admin/v1/") and "get" in methods and "{id}" not in path and not path.endswith(("/events", "/rows")):
             name = "default" if "/tables/" in path else "n1" if "/nodes/" in path else "example"
-            answer = node.request("GET", path.replace("{name}", name), params={"key": "k"} if path.endswith("locate") else None)
+            answer = node.request("GET", path.replace("{name}", name), params={"locate": "key=k", "can-stop": "nodes=n1,n2"}.get(path.rpartition("/")[2]))
             assert answer.status_code == 200, (path, answer.text)
             success = next(iter(methods["get"]["responses"].values()))
             has_members_of(success["content"]["application/json"]["example"], answer.json(), path)

@@ -120,7 +120,7 @@ ADDED_BY_RELEASE = {
     "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
     "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"), soak("upgrade-0.3", "upgrade"),
-                replace(soak("clients-0.3", "clients"), tools=("go",))],
+                replace(soak("clients-0.3", "clients"), tools=("go",)), replace(soak("racks-0.3", "racks"), tools=("jq",))],
     "fleet": [soak("fleet", "fleet")],
     "seeds": [soak("seeds", "sim 300")],
     "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 12", old="f701b920"),

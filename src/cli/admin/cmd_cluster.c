@@ -12,6 +12,7 @@
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "http/json.h"
+#include "ring/member.h"
 
 #define PATH "/admin/v1/plan"
 #define ROWS_MAX 20u /* of a table in a plan; the nodes that move least are left out */
@@ -22,7 +23,8 @@ static struct {
 } options;
 
 static const struct rf_cli_option option_table[] = {
-    {"with", "NODE", "the node that takes its place", .text = &options.with},
+    {"with", "NODE,...", "the nodes that take their places, in the same order",
+     .text = &options.with},
     {"region", "NAME",
      "in place of a node: give up a whole region that is switched off, at once, with the writes that only it has",
      .text = &options.region, .stands_apart = true},
@@ -79,12 +81,20 @@ static void print_move(FILE *to, json_t *move)
     fputc('\n', to);
 }
 
+/* Of many nodes, only the first that are not done. */
 static void print_moves(FILE *to, json_t *plan)
 {
-    size_t  i = 0;
-    json_t *move = NULL;
-    json_array_foreach (json_object_get(plan, "moves"), i, move) {
-        print_move(to, move);
+    size_t  i = 0, n_open = 0;
+    json_t *moves = json_object_get(plan, "moves"), *move = NULL;
+    bool    are_many = json_array_size(moves) > ROWS_MAX;
+    json_array_foreach (moves, i, move) {
+        if (!are_many || (!rf_cli_is(move, "state", "done") && ++n_open <= ROWS_MAX)) {
+            print_move(to, move);
+        }
+    }
+    if (are_many) {
+        fprintf(to, "  %zu of %zu nodes have all their data; -o json lists them\n",
+                json_array_size(moves) - n_open, json_array_size(moves));
     }
 }
 
@@ -180,6 +190,21 @@ static void print_former(json_t *plan)
     }
 }
 
+/* Of a plan or a refusal: the dead nodes that hold the change up, and the commands that get around them. */
+static void print_stall(FILE *to, json_t *answer)
+{
+    json_t *stall = json_object_get(answer, "stall"), *command = NULL;
+    json_t *commands = json_object_get(stall, "commands");
+    size_t  i = 0;
+    if (stall != NULL) {
+        fprintf(to, "  ! %s%s\n", rf_cli_text(stall, "text"),
+                json_array_size(commands) == 0 ? "" : ":");
+    }
+    json_array_foreach (commands, i, command) {
+        fprintf(to, "      %s\n", json_string_value(command));
+    }
+}
+
 static void print_plan(const struct rf_cli *cli, json_t *plan)
 {
     if (cli->json) {
@@ -212,27 +237,69 @@ static void print_plan(const struct rf_cli *cli, json_t *plan)
             "nothing moves before `ringfort cluster commit`; `ringfort cluster cancel` drops the "
             "plan\n");
     }
+    print_stall(stdout, plan);
+}
+
+/* Takes a dead owner of the spare's rack out of the list. NULL: there is none. */
+static json_t *take_dead(json_t *nodes, json_t *spare)
+{
+    size_t  i = 0;
+    json_t *node = NULL;
+    char    place[RF_PLACE_SIZE], wanted[RF_PLACE_SIZE];
+    json_array_foreach (nodes, i, node) {
+        if (rf_cli_is(node, "state", "normal") && !rf_cli_is_true(node, "alive") &&
+            strcmp(rf_cli_place(node, place), rf_cli_place(spare, wanted)) == 0) {
+            json_array_remove(nodes, i); /* the plan still has it */
+            return node;
+        }
+    }
+    return NULL;
 }
 
 /* Nodes that could have data, and have none. */
 static void print_spares(json_t *plan)
 {
     size_t  i = 0;
-    json_t *node = NULL;
+    json_t *node = NULL, *others = json_copy(json_object_get(plan, "nodes"));
     json_array_foreach (json_object_get(plan, "nodes"), i, node) {
-        if (rf_cli_is(plan, "state", "idle") && rf_cli_is(node, "state", "joining")) {
-            printf("%s has no data: `ringfort cluster join %s` plans its share\n",
-                   rf_cli_text(node, "name"), rf_cli_text(node, "name"));
+        if (!rf_cli_is(plan, "state", "idle") || !rf_cli_is(node, "state", "joining")) {
+            continue;
+        }
+        const char *name = rf_cli_text(node, "name");
+        json_t     *dead = rf_cli_is_true(node, "alive") ? take_dead(others, node) : NULL;
+        printf("%s has no data: `ringfort cluster join %s` plans its share\n", name, name);
+        if (dead != NULL) {
+            printf("  or, if %s is lost for ever: `ringfort cluster replace %s --with %s`\n",
+                   rf_cli_text(dead, "name"), rf_cli_text(dead, "name"), name);
         }
     }
+    json_decref(others);
 }
 
 /* ---- Commands ----------------------------------------------------------------------------- */
 
+/* As rf_cli_fetch. A refusal also says why the change under way does not end. */
+static int fetch(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body,
+                 json_t **ret_plan)
+{
+    struct rf_http_result result = {0};
+    int                   code = rf_cli_request(cli, method, target, body, &result);
+    json_t               *answer = code == RF_EXIT_OK ? rf_cli_parse(&result) : NULL;
+    if (code == RF_EXIT_OK && (result.status / 100 != 2 || answer == NULL)) {
+        code = rf_cli_problem(cli, &result);
+        print_stall(stderr, answer);
+        json_decref(answer);
+        answer = NULL;
+    }
+    rf_buf_fini(&result.body);
+    *ret_plan = answer;
+    return code;
+}
+
 static int show(struct rf_cli *cli, const char *method, const char *target, struct rf_slice body)
 {
     json_t *plan = NULL;
-    int     code = rf_cli_fetch(cli, method, target, body, &plan);
+    int     code = fetch(cli, method, target, body, &plan);
     if (code == RF_EXIT_OK) {
         print_plan(cli, plan);
     }
@@ -284,13 +351,17 @@ RF_COMMAND(cluster_cancel, .name = "cluster cancel", .asks = RF_ANY_NODE, .run =
            .help = "drop the change under way, or else the plan", .example = "cluster cancel");
 
 /* @param silent the plan is not printed */
-static int plan_change(struct rf_cli *cli, const char *change, const char *node, bool silent)
+static int plan_change(struct rf_cli *cli, const char *change, const char *const *nodes, int n,
+                       bool silent)
 {
     struct rf_buf body = {0};
     json_t       *plan = NULL;
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, change, "[");
-    rf_json_string(&body, rf_slice_str(node));
+    for (int i = 0; i < n; i++) {
+        rf_json_item(&body, "");
+        rf_json_string(&body, rf_slice_str(nodes[i]));
+    }
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
     int code = silent ? rf_cli_fetch(cli, "POST", PATH, rf_buf_slice(&body), &plan)
@@ -302,20 +373,22 @@ static int plan_change(struct rf_cli *cli, const char *change, const char *node,
 
 static int run_cluster_join(struct rf_cli *cli)
 {
-    return plan_change(cli, "join", cli->words[0], false);
+    return plan_change(cli, "join", (const char *const *)cli->words, cli->n_words, false);
 }
 
-RF_COMMAND(cluster_join, .name = "cluster join", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
-           .run = run_cluster_join, .help = "plan: a new node gets its share of the data",
-           .example = "cluster join n4");
+RF_COMMAND(cluster_join, .name = "cluster join", .words = {"NODE...", 1, RF_MEMBERS_MAX},
+           .asks = RF_ANY_NODE, .run = run_cluster_join,
+           .help = "plan: new nodes get their share of the data",
+           .example = "cluster join n4 n5 n6");
 
 static int run_cluster_leave(struct rf_cli *cli)
 {
-    return plan_change(cli, "leave", cli->words[0], false);
+    return plan_change(cli, "leave", (const char *const *)cli->words, cli->n_words, false);
 }
 
-RF_COMMAND(cluster_leave, .name = "cluster leave", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
-           .run = run_cluster_leave, .help = "plan: a node gives up its data and leaves for good",
+RF_COMMAND(cluster_leave, .name = "cluster leave", .words = {"NODE...", 1, RF_MEMBERS_MAX},
+           .asks = RF_ANY_NODE, .run = run_cluster_leave,
+           .help = "plan: nodes give up their data and leave for good",
            .example = "cluster leave n2");
 
 static int give_up_region(struct rf_cli *cli)
@@ -351,9 +424,9 @@ static int run_cluster_remove(struct rf_cli *cli)
     return options.region == NULL ? run_cluster_leave(cli) : give_up_region(cli);
 }
 
-RF_COMMAND(cluster_remove, .name = "cluster remove", .words = {"[NODE]", 0, 1}, .asks = RF_ANY_NODE,
-           .run = run_cluster_remove, .options = option_table, .takes = "region yes",
-           .help = "plan: a dead node leaves; the others copy what it had",
+RF_COMMAND(cluster_remove, .name = "cluster remove", .words = {"[NODE]...", 0, RF_MEMBERS_MAX},
+           .asks = RF_ANY_NODE, .run = run_cluster_remove, .options = option_table,
+           .takes = "region yes", .help = "plan: dead nodes leave; the others copy what they had",
            .example = "cluster remove n2");
 
 static int run_cluster_replace(struct rf_cli *cli)
@@ -363,12 +436,27 @@ static int run_cluster_replace(struct rf_cli *cli)
         rf_notice("name the new node: `ringfort cluster replace %s --with NODE`", cli->words[0]);
         return RF_EXIT_USAGE;
     }
+    const char *heir = options.with;
+    int         n_heirs = 1;
+    for (const char *at = heir; *at != 0; at++) {
+        n_heirs += *at == ',';
+    }
+    if (n_heirs != cli->n_words) {
+        rf_notice(
+            "name one new node for each, as in `ringfort cluster replace n1 n2 --with n7,n8`");
+        return RF_EXIT_USAGE;
+    }
     rf_json_open(&body, NULL, "{");
     rf_json_open(&body, "replace", "[");
-    rf_json_open(&body, NULL, "{");
-    rf_json_text(&body, "node", cli->words[0]);
-    rf_json_text(&body, "by", options.with);
-    rf_json_close(&body, "}");
+    for (int i = 0; i < cli->n_words; i++) {
+        size_t size = strcspn(heir, ",");
+        rf_json_open(&body, NULL, "{");
+        rf_json_text(&body, "node", cli->words[i]);
+        rf_json_name(&body, "by");
+        rf_json_string(&body, rf_slice(heir, size));
+        rf_json_close(&body, "}");
+        heir += size + 1;
+    }
     rf_json_close(&body, "]");
     rf_json_close(&body, "}");
     int code = show(cli, "POST", PATH, rf_buf_slice(&body));
@@ -376,9 +464,9 @@ static int run_cluster_replace(struct rf_cli *cli)
     return code;
 }
 
-RF_COMMAND(cluster_replace, .name = "cluster replace", .words = {"NODE", 1, 1}, .asks = RF_ANY_NODE,
-           .run = run_cluster_replace, .options = option_table, .takes = "with",
-           .help = "plan: a new node takes the place of one, dead or alive",
+RF_COMMAND(cluster_replace, .name = "cluster replace", .words = {"NODE...", 1, RF_MEMBERS_MAX},
+           .asks = RF_ANY_NODE, .run = run_cluster_replace, .options = option_table,
+           .takes = "with", .help = "plan: new nodes take the places of these, dead or alive",
            .example = "cluster replace n2 --with n4");
 
 static int run_cluster_recover(struct rf_cli *cli)
@@ -409,8 +497,8 @@ static int run_cluster_recover(struct rf_cli *cli)
 }
 
 RF_COMMAND(
-    cluster_recover, .name = "cluster recover", .words = {"NODE...", 1, 64}, .asks = RF_ONE_NODE,
-    .run = run_cluster_recover, .takes = "yes",
+    cluster_recover, .name = "cluster recover", .words = {"NODE...", 1, RF_MEMBERS_MAX},
+    .asks = RF_ONE_NODE, .run = run_cluster_recover, .takes = "yes",
     .help = "half of the nodes are lost for ever: go on with these, which are all that are left",
     .example = "cluster recover n1 n3");
 
@@ -456,6 +544,7 @@ int rf_cli_follow(struct rf_cli *cli)
     } else if (code == RF_EXIT_OK && rf_cli_is(plan, "state", "moving")) {
         print_moves(stderr, plan);
         rf_notice("%s. The change goes on by itself after that", rf_cli_text(plan, "problem"));
+        print_stall(stderr, plan);
         code = RF_EXIT_FAILED;
     }
     json_decref(plan);
@@ -504,7 +593,7 @@ static int print_end(struct rf_cli *cli, json_t *begun)
 static int run_cluster_commit(struct rf_cli *cli)
 {
     json_t *begun = NULL;
-    int     code = rf_cli_fetch(cli, "POST", PATH "/commit", rf_slice(NULL, 0), &begun);
+    int     code = fetch(cli, "POST", PATH "/commit", rf_slice(NULL, 0), &begun);
     if (code != RF_EXIT_OK) {
         return code;
     }
@@ -540,7 +629,7 @@ int rf_cli_check_no_plan(struct rf_cli *cli)
 int rf_cli_change(struct rf_cli *cli, const char *change, const char *node)
 {
     json_t *plan = NULL;
-    int     code = plan_change(cli, change, node, cli->json);
+    int     code = plan_change(cli, change, &node, 1, cli->json);
     if (code != RF_EXIT_OK) {
         return code;
     }

@@ -5,8 +5,7 @@
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 
-/* Prints "; writes fail for 48 %". A share that is neither none nor all is not rounded to one of them. */
-static void print_share(const char **separator, const char *what, json_t *share)
+void rf_cli_print_share(const char **separator, const char *what, json_t *share)
 {
     double percent = 100 * json_number_value(share);
     if (percent <= 0) {
@@ -28,11 +27,11 @@ static void print_affected(json_t *table)
     json_t     *failing = json_object_get(table, "failing");
     const char *separator = ": ";
     printf("  table %s", rf_cli_text(table, "name"));
-    print_share(&separator, "writes fail for", json_object_get(failing, "write"));
-    print_share(&separator, "strong reads fail for", json_object_get(failing, "strong"));
-    print_share(&separator, "eventual reads fail for", json_object_get(failing, "read"));
-    print_share(&separator, "a replica is missing for",
-                json_object_get(table, "missing_a_replica"));
+    rf_cli_print_share(&separator, "writes fail for", json_object_get(failing, "write"));
+    rf_cli_print_share(&separator, "strong reads fail for", json_object_get(failing, "strong"));
+    rf_cli_print_share(&separator, "eventual reads fail for", json_object_get(failing, "read"));
+    rf_cli_print_share(&separator, "a replica is missing for",
+                       json_object_get(table, "missing_a_replica"));
     printf("\n");
 }
 

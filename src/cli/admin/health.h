@@ -10,5 +10,7 @@ void rf_cli_print_health(json_t *health);
 void rf_cli_print_nodes(json_t *nodes);
 /* Prints which plugins have several versions in the cluster, or a file that is not in use. Nothing when all is well. */
 void rf_cli_print_plugin_differences(json_t *status);
+/* Prints "; writes fail for 48% of keys", or nothing for 0. A share that is neither none nor all is not rounded to one of them. */
+void rf_cli_print_share(const char **separator, const char *what, json_t *share);
 
 #endif

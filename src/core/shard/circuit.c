@@ -28,6 +28,11 @@ static void open_for_a_while(struct rf_circuit *circuit, uint64_t now_us, struct
         now_us + 1 + rf_rng_backoff(rng, OPEN_FIRST_US, OPEN_MAX_US, circuit->failures);
 }
 
+bool rf_circuit_accuses(const struct rf_circuit *circuit, uint64_t now_us)
+{
+    return rf_circuit_is_open(circuit) && now_us < circuit->until_us + OPEN_MAX_US;
+}
+
 void rf_circuit_asked(struct rf_circuit *circuit, uint64_t now_us, uint64_t timeout_us)
 {
     if (rf_circuit_is_open(circuit) && rf_circuit_passes(circuit, now_us)) {

@@ -39,5 +39,7 @@ void rf_circuit_answered(struct rf_circuit *circuit, uint64_t now_us);
 /* A request that was sent at this time has got no answer. Returns whether that has opened the circuit. */
 bool rf_circuit_failed(struct rf_circuit *circuit, uint64_t now_us, uint64_t asked_us,
                        struct rf_rng *rng);
+/* Is it open for a recent reason? Only a request closes it, so on a node without clients it would blame the peer for ever. */
+bool rf_circuit_accuses(const struct rf_circuit *circuit, uint64_t now_us);
 
 #endif

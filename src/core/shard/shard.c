@@ -111,10 +111,10 @@ bool rf_shard_misses_owner(const struct rf_shard *shard)
     return misses;
 }
 
-bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member)
+bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member, uint64_t now_us)
 {
     rf_assert(member < shard->config.max_members);
-    return rf_circuit_is_open(&shard->peers.list[member].circuit);
+    return rf_circuit_accuses(&shard->peers.list[member].circuit, now_us);
 }
 
 enum rf_storage_state rf_shard_storage(const struct rf_shard *shard, uint16_t member)

@@ -51,7 +51,7 @@ bool                  rf_shard_alive(const struct rf_shard *shard, uint16_t memb
 /* Is a member with tokens down, or is there no view yet? */
 bool rf_shard_misses_owner(const struct rf_shard *shard);
 /* Does this shard ask the member nothing for now, because it left most requests unanswered (S155)? */
-bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member);
+bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member, uint64_t now_us);
 /* `now` with the wall time of rf_clock_agreed_ms, for rf_store_set_time. @param now this node's clocks */
 struct rf_time rf_shard_agreed_time(const struct rf_shard *shard, struct rf_time now);
 /* rf_clock_confirmed_ms, likewise. */

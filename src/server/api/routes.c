@@ -60,6 +60,8 @@ static const uint8_t of_file[] = {RF_NOT_FOUND, 0};
 static const uint8_t of_work[] = {RF_BAD_QUERY, RF_INTERNAL, 0};
 static const uint8_t of_query[] = {RF_BAD_QUERY, 0};
 static const uint8_t of_node[] = {RF_NODE_NOT_FOUND, RF_STARTING, 0};
+static const uint8_t of_stop[] = {RF_BAD_QUERY, RF_NODE_NOT_FOUND,     RF_TABLE_NOT_FOUND,
+                                  RF_STARTING,  RF_QUORUM_UNAVAILABLE, 0};
 static const uint8_t of_stats[] = {RF_TABLE_NOT_FOUND, 0};
 static const uint8_t of_reload[] = {RF_BAD_QUERY, RF_INVALID_VALUE, 0};
 static const uint8_t of_level[] = {RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VALUE, 0};
@@ -287,6 +289,16 @@ static const struct rf_route list[] = {
          "The status is 200 whatever the `verdict` is: `healthy`, `degraded` or `unavailable`. The numbers of "
          "`affected_tables` are shares of the table's keys, from 0 to 1.",
      .answer = HEALTH},
+    {RF_HTTP_GET, "/admin/v1/can-stop", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_can_stop,
+     .id = "checkStop", .shape = "StopCheck",
+     .summary = "Would all keys keep their quorums without these nodes?",
+     .text =
+         "Name nodes, racks or regions. The status is 200 whatever `can_stop` is. The node asks all others how they are, so do not use this for monitoring.",
+     .query = "nodes racks regions ignore_tables",
+     .answer =
+         "{\"nodes\":[\"n2\"],\"affected_tables\":[{\"name\":\"default\",\"strong\":1,\"write\":1}],"
+         "\"obstacles\":[{\"node\":\"n3\",\"text\":\"is down\"}],\"warnings\":[],\"can_stop\":false}",
+     .errors = of_stop},
     {RF_HTTP_GET, "/admin/v1/history", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_history,
      .id = "getHistory", .shape = "History", .summary = "The load of the cluster in the last hour",
      .text =

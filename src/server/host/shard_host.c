@@ -745,6 +745,7 @@ static void thread_main(void *argument)
     struct rf_event       tick = {.kind = RF_EV_TICK};
     rf_blame_own_thread();
     rf_background_start(host);
+    rf_shard_host_publish_stats(host); /* losses must show before the node is ready */
     rf_shard_host_event(host, &tick);
     uv_run(&host->base.loop.uv, UV_RUN_DEFAULT);
     /* The machine has run for the last time. What the store has taken in goes to disk before the

@@ -60,7 +60,8 @@ bool rf_topology_lacks_owners(const struct rf_control_host *host, char ret_why[3
 
 /* ---- Steps that do not end ------------------------------------------------------------------ */
 
-#define STUCK_TIMES 3u /* cluster.dead_after */
+#define STUCK_TIMES 3u  /* cluster.dead_after */
+#define LOOK_US 250000u /* a look goes through all nodes that get data */
 
 /* Does giving the region up lead nowhere? A global table must first change, and that needs every owner outside the region. */
 static bool is_dead_end(const struct rf_control_host *host, struct rf_slice away)
@@ -83,10 +84,10 @@ static bool is_waiting(const struct rf_control_host *host, char ret_why[320])
 {
     struct rf_move_status move = {0};
     for (uint32_t i = 0; rf_control_move(host->control, i, &move); i++) {
-        const char *name = rf_map_name(rf_control_map(host->control), move.node);
-        if (move.ended) {
+        if (move.ended || (!move.blocked && rf_control_has_alive(host->control, move.node))) {
             continue;
         }
+        const char *name = rf_map_name(rf_control_map(host->control), move.node);
         if (!rf_control_has_alive(host->control, move.node)) {
             snprintf(ret_why, 320,
                      "%s is to get data, and is down: start it, or drop the change with `ringfort "
@@ -232,7 +233,14 @@ static bool try_change(struct rf_control_host *host, struct rf_topology_ask *ask
         }
     }
     if (change->command == RF_TOPOLOGY_LEAVE && rf_map_find(map, member.node) == NULL) {
-        return true; /* it has no data: the machine removes it if it is dead */
+        /* It has no data: the machine removes it if it is dead. */
+        if (rf_control_has_alive(host->control, member.node)) {
+            snprintf(text, sizeof(text),
+                     "%s: the node owns no data that it could give up: stop it, then remove it",
+                     change->node);
+            refuse(ask, RF_CONFLICT, text);
+        }
+        return ask->rc == RF_OK;
     }
     const char *why = rf_map_plan(map,
                                   change->command == RF_TOPOLOGY_JOIN      ? RF_PLAN_JOIN
@@ -317,6 +325,44 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
     return ask->rc == RF_OK;
 }
 
+/* Has the ask several changes, which all plan something? */
+static bool is_one_plan(const struct rf_topology_ask *ask)
+{
+    bool plans = ask->n_changes > 1;
+    for (uint32_t i = 0; i < ask->n_changes && plans; i++) {
+        enum rf_topology_command command = ask->changes[i].command;
+        plans = command == RF_TOPOLOGY_JOIN || command == RF_TOPOLOGY_LEAVE ||
+                command == RF_TOPOLOGY_REPLACE;
+    }
+    return plans;
+}
+
+/* Makes one command of them, since every member stores each map and builds a view for it. False: the ask is refused. */
+static bool take_plan(struct rf_control_host *host, struct rf_topology_ask *ask,
+                      struct rf_map_command *command)
+{
+    struct rf_buf list = {0};
+    rf_blob_begin(&list);
+    for (uint32_t i = 0; i < ask->n_changes; i++) {
+        struct rf_planned_change one = {.command = ask->changes[i].command};
+        if (!take_nodes(host, ask, &ask->changes[i], &one.node, &one.instead_of)) {
+            rf_buf_fini(&list);
+            return false;
+        }
+        rf_buf_append(&list, &one, sizeof(one));
+    }
+    struct rf_blob *blob = rf_blob_end(&list);
+    if (blob == NULL) {
+        refuse(ask, RF_NO_MEMORY, "");
+        return false;
+    }
+    *command = (struct rf_map_command){
+        .command = RF_TOPOLOGY_PLAN,
+        .entry = {.definition = rf_slice(blob->data, blob->size), .blob = blob}};
+    ask->n_given = ask->n_changes - 1;
+    return true;
+}
+
 /* Gives the machine the next command. It runs in a later turn of the loop: this may be called from one of its steps. */
 static void give_next(struct rf_control_host *host, struct rf_topology_ask *ask)
 {
@@ -357,6 +403,9 @@ static void give_next(struct rf_control_host *host, struct rf_topology_ask *ask)
             return;
         }
         ask->n_given = ask->n_changes - 1; /* they are one command */
+    }
+    if (is_one_plan(ask) && !take_plan(host, ask, &event.as.topology)) {
+        return;
     }
     ask->n_given++;
     ask->ticket = ++host->topology.last_ticket;
@@ -487,13 +536,19 @@ void rf_topology_done(struct rf_control_host *host, uint64_t ticket, const char 
         if (ask->ticket == ticket && ticket != 0) {
             rf_assert(ask->n_given != 0 && ask->n_given <= ask->n_changes);
             const struct rf_topology_change *change = &ask->changes[ask->n_given - 1];
-            const char *node = change->command == RF_TOPOLOGY_RECOVER ? "" : change->node;
+            const char                      *node =
+                change->command == RF_TOPOLOGY_RECOVER || is_one_plan(ask) ? "" : change->node;
             ask->ticket = 0;
             if (why != NULL && has_met_file(host, ask, change)) {
                 ask->n_given--;
                 ask->moves = false;
             } else if (why != NULL) {
-                snprintf(text, sizeof(text), "%s%s%s", node, node[0] == 0 ? "" : ": ", why);
+                bool stalls = change->command != RF_TOPOLOGY_GRANT && is_waiting(host, text);
+                snprintf(
+                    text, sizeof(text), "%s%s%s%s", node, node[0] == 0 ? "" : ": ", why,
+                    stalls
+                        ? ". The move waits for a node that is down: `ringfort cluster status` says what to do"
+                        : "");
                 refuse(ask, RF_CONFLICT, text);
             }
         }
@@ -613,10 +668,12 @@ void rf_topology_watch(struct rf_control_host *host)
     const struct rf_map *map = rf_control_map(host->control);
     struct rf_map        copy = {0};
     char                 why[320];
-    if (!is_waiting(host, why)) {
-        host->topology.stuck_since_us = 0;
-    } else if (host->topology.stuck_since_us == 0) {
-        host->topology.stuck_since_us = rf_clock_now().mono_us;
+    uint64_t             now_us = rf_clock_now().mono_us, since_us = host->topology.stuck_since_us;
+    if (now_us >= host->topology.look_us || map->epoch != host->topology.map.epoch) {
+        host->topology.look_us = now_us + LOOK_US;
+        host->topology.stuck_since_us = !is_waiting(host, why) ? 0
+                                        : since_us == 0        ? now_us
+                                                               : since_us;
     }
     if (map->epoch != host->topology.map.epoch && rf_ok(rf_map_copy(map, &copy))) {
         log_map(&host->topology.map, map);
@@ -630,5 +687,6 @@ void rf_topology_watch(struct rf_control_host *host)
 void rf_topology_fini(struct rf_control_host *host)
 {
     rf_assert(host->topology.n_asks == 0);
+    rf_buf_fini(&host->topology.stall);
     rf_map_fini(&host->topology.map);
 }

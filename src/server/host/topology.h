@@ -24,7 +24,7 @@ struct rf_topology_change {
  * live nodes with data.
  *
  * A task of the control thread: gives commands, one after the other. It ends when the members have agreed on all of them,
- * or at the first one that is refused. */
+ * or at the first one that is refused. Changes that only plan something are one command. */
 struct rf_topology_ask {
     struct rf_task             task;    /* first; `run` is rf_topology_run */
     struct rf_topology_change *changes; /* the sender's */
@@ -53,6 +53,9 @@ struct rf_topology {
     uint64_t                last_ticket;
     struct rf_map           map; /* as it was logged last */
     uint64_t stuck_since_us; /* the step under way waits for a node that is down; 0: it does not */
+    uint64_t look_us;        /* when that is checked next */
+    struct rf_buf stall;     /* the last answer of api/admin/stall.c, and what it was made from */
+    uint64_t      stall_digest;
 };
 
 /* The run function of such a task. */

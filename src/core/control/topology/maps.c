@@ -408,6 +408,23 @@ static const char *plan_leave(struct rf_control *control, uint64_t node, struct 
     return rf_map_forget(next, &member);
 }
 
+static const char *plan_all(struct rf_control *control, struct rf_slice list, struct rf_map *next)
+{
+    struct rf_planned_change one;
+    uint64_t                 epoch = next->epoch;
+    const char              *why = NULL;
+    rf_assert(list.size != 0 && list.size % sizeof(one) == 0);
+    for (size_t at = 0; at < list.size && why == NULL; at += sizeof(one)) {
+        memcpy(&one, list.data + at, sizeof(one));
+        struct rf_map_command command = {
+            .command = one.command, .node = one.node, .instead_of = one.instead_of};
+        next->epoch = epoch;
+        why = one.command == RF_TOPOLOGY_LEAVE ? plan_leave(control, one.node, next)
+                                               : plan_arrival(control, &command, next);
+    }
+    return why;
+}
+
 static const char *change_table(const struct rf_map_command *command, struct rf_map *next)
 {
     const struct rf_map_entry *table = &command->entry;
@@ -551,6 +568,8 @@ const char *rf_maps_change(struct rf_control *control, const struct rf_map_comma
     case RF_TOPOLOGY_JOIN:
     case RF_TOPOLOGY_REPLACE:
         return plan_arrival(control, command, ret_next);
+    case RF_TOPOLOGY_PLAN:
+        return plan_all(control, command->entry.definition, ret_next);
     case RF_TOPOLOGY_DEFINE:
     case RF_TOPOLOGY_RESHAPE:
     case RF_TOPOLOGY_DROP:

@@ -46,7 +46,8 @@ static void put_node(struct rf_buf *body, struct rf_shard_host *host, uint16_t m
     }
     rf_json_bool(body, "alive", rf_shard_alive(host->shard, m));
     rf_json_bool(body, "unreachable", rf_shard_is_unreachable(host->shard, m));
-    rf_json_bool(body, "circuit_open", rf_shard_circuit_open(host->shard, m));
+    rf_json_bool(body, "circuit_open",
+                 rf_shard_circuit_open(host->shard, m, rf_loop_now(&host->base.loop).mono_us));
     rf_json_text(body, "storage", rf_storage_state_name(rf_shard_storage(host->shard, m)));
     rf_api_put_place(body, member->rack);
     rf_json_text(body, "client", member->client_addr);

@@ -16,6 +16,9 @@ struct rf_not_ready {
 };
 struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host);
 
+/* can_stop.c */
+void rf_api_can_stop(struct rf_exchange *exchange);
+
 /* admin.c */
 /* "normal", "joining" … for an enum rf_member_state. */
 const char *rf_api_member_state(uint8_t state);

@@ -1,7 +1,5 @@
 #include "server/api/admin/availability.h"
 
-#define ABLE (RF_ANSWERS_READS | RF_TAKES_WRITES)
-
 /* The members of one row that have all of these abilities. */
 static uint32_t count_able(const uint16_t *rows, uint32_t n, uint32_t position,
                            const uint8_t *abilities, uint8_t wanted)
@@ -29,7 +27,8 @@ static void add_range(struct rf_availability *sum, const struct rf_table *table,
             count_able(table->near, table->n_near, position, abilities, RF_ANSWERS_READS) == 0;
         lost[RF_OUTAGE_STRONG] |= readers < table->side[group].read_quorum;
         lost[RF_OUTAGE_WRITE] |= writers < table->side[group].write_quorum;
-        lost[RF_OUTAGE_COPY] |= count_able(all->rows, all->n, position, abilities, ABLE) < all->n;
+        lost[RF_OUTAGE_COPY] |=
+            count_able(all->rows, all->n, position, abilities, RF_ABLE) < all->n;
     }
     for (uint32_t l = 0; l < RF_OUTAGES; l++) {
         sum->lost[l] += lost[l] ? share : 0;
@@ -49,7 +48,8 @@ struct rf_availability rf_availability_of(const struct rf_view *view, const stru
         return sum;
     }
     for (uint32_t m = 0; m < ring->n_members; m++) {
-        all_able = all_able && (abilities[m] == ABLE || ring->members[m].state == RF_MEMBER_LEFT);
+        all_able =
+            all_able && (abilities[m] == RF_ABLE || ring->members[m].state == RF_MEMBER_LEFT);
     }
     if (all_able || ring->n_tokens == 1) { /* one range stands for all */
         add_range(&sum, table, 0, abilities, 1);
@@ -58,6 +58,70 @@ struct rf_availability rf_availability_of(const struct rf_view *view, const stru
     for (uint32_t i = 0; i < ring->n_tokens; i++) {
         uint64_t width = ring->tokens[i] - ring->tokens[i == 0 ? ring->n_tokens - 1 : i - 1];
         add_range(&sum, table, i, abilities, (double)width / 0x1p64);
+    }
+    return sum;
+}
+
+/* ---- What a stop would cost ----------------------------------------------------------------- */
+
+/* Neighbouring members of each row that make quorums of their own. */
+struct set {
+    const uint16_t *rows;
+    uint32_t        stride, n, read_quorum, write_quorum;
+};
+
+/* Each region of a `local` table has its own clients, so all count, and not only that of this node. Returns their number. */
+static uint32_t list_sets(const struct rf_table *table, struct set ret_sets[2 * RF_REGIONS_MAX])
+{
+    uint32_t n = 0;
+    for (uint32_t group = 0; group < 2 && table->side[group].serving != NULL; group++) {
+        const struct rf_side *side = &table->side[group];
+        const uint16_t       *rows = side->all.rows;
+        if (side->regions.scope != RF_QUORUM_LOCAL || side->regions.n == 0) {
+            ret_sets[n++] = (struct set){side->serving, side->n_serving, side->n_serving,
+                                         side->read_quorum, side->write_quorum};
+            continue;
+        }
+        for (uint32_t r = 0; r < side->regions.n; r++) {
+            uint32_t quorum = side->regions.copies[r] / 2U + 1;
+            ret_sets[n++] = (struct set){rows, side->all.n, side->all.in_region[r], quorum, quorum};
+            rows += side->all.in_region[r];
+        }
+    }
+    return n;
+}
+
+static bool lacks_quorum(const uint16_t *row, uint32_t n, uint32_t quorum, const uint8_t *abilities,
+                         uint8_t wanted, bool *missed)
+{
+    bool lacks = count_able(row, n, 0, abilities, wanted) < quorum;
+    for (uint32_t r = 0; lacks && r < n; r++) {
+        missed[row[r]] |= (abilities[row[r]] & (wanted | RF_STOPS)) == 0;
+    }
+    return lacks;
+}
+
+struct rf_availability rf_availability_cost(const struct rf_view  *view,
+                                            const struct rf_table *table, const uint8_t *abilities,
+                                            bool *missed)
+{
+    struct rf_availability sum = {{0}};
+    struct set             sets[2 * RF_REGIONS_MAX];
+    uint32_t               n_sets = list_sets(table, sets);
+    for (uint32_t p = 0; p < view->ring->n_tokens; p++) {
+        bool   strong = false, write = false;
+        double width = rf_ring_width(view->ring, p);
+        for (const struct set *set = sets; set != sets + n_sets && width > 0; set++) {
+            const uint16_t *row = set->rows + (size_t)p * set->stride;
+            if (count_able(row, set->n, 0, abilities, RF_STOPS) != 0) {
+                strong |= lacks_quorum(row, set->n, set->read_quorum, abilities, RF_ANSWERS_READS,
+                                       missed);
+                write |= lacks_quorum(row, set->n, set->write_quorum, abilities, RF_TAKES_WRITES,
+                                      missed);
+            }
+        }
+        sum.lost[RF_OUTAGE_STRONG] += strong ? width : 0;
+        sum.lost[RF_OUTAGE_WRITE] += write ? width : 0;
     }
     return sum;
 }

@@ -8,6 +8,8 @@
 /* What a member does as a replica. */
 #define RF_ANSWERS_READS 1u
 #define RF_TAKES_WRITES 2u
+#define RF_ABLE (RF_ANSWERS_READS | RF_TAKES_WRITES)
+#define RF_STOPS 4u /* alone, for rf_availability_cost */
 
 enum rf_outage {
     RF_OUTAGE_READ,   /* eventual reads fail */
@@ -26,5 +28,10 @@ struct rf_availability {
  * @param abilities RF_ANSWERS_READS and RF_TAKES_WRITES, for each member of the view */
 struct rf_availability rf_availability_of(const struct rf_view *view, const struct rf_table *table,
                                           const uint8_t *abilities);
+/* The keys of the members with RF_STOPS for which strong reads and writes would fail, in any region.
+ * @param missed by member: is set for the other replicas that those keys lack */
+struct rf_availability rf_availability_cost(const struct rf_view  *view,
+                                            const struct rf_table *table, const uint8_t *abilities,
+                                            bool *missed);
 
 #endif

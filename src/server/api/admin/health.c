@@ -2,9 +2,11 @@
 #include <netdb.h>
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "http/json.h"
 #include "io/resolver.h"
 #include "server/api/admin/admin.h"
+#include "server/api/admin/availability.h"
 #include "server/api/admin/verdict.h"
 #include "server/api/query.h"
 #include "server/catalog/degraded.h"
@@ -118,58 +120,42 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
     return bad_clock(server);
 }
 
-/* Owners of one region that cannot serve such requests. Most tables have the same regions, so the last count is kept. */
-struct missing {
-    struct rf_shard_host *host;
-    bool                  write;
-    uint32_t              group; /* of owners: 0 before a change, 1 after it */
-    bool                  is_counted;
-    uint64_t              region;
-    uint32_t              n;
-};
-
-static uint32_t count_missing(struct missing *self, uint64_t region)
+/* For which requests does some key lack replicas? Anybody may ask, and a large ring takes milliseconds for each table, so the last answer
+ * is kept. */
+static bool lacks_quorum(struct rf_shard *shard, enum rf_outage kind, uint64_t now_us)
 {
-    struct rf_shard      *shard = self->host->shard;
-    const struct rf_ring *ring = rf_shard_view(shard)->ring;
-    if (self->is_counted && self->region == region) {
-        return self->n;
+    static _Thread_local struct {
+        uint64_t digest;
+        bool     fails[RF_OUTAGES];
+    } last;
+    const struct rf_view *view = rf_shard_view(shard);
+    uint8_t               abilities[RF_MEMBERS_MAX];
+    for (uint16_t m = 0; m < view->ring->n_members; m++) {
+        abilities[m] = !rf_shard_alive(shard, m) || rf_shard_circuit_open(shard, m, now_us) ? 0
+                       : rf_storage_takes_values(rf_shard_storage(shard, m)) ? RF_ABLE
+                                                                             : RF_ANSWERS_READS;
     }
-    self->is_counted = true;
-    self->region = region;
-    self->n = 0;
-    for (uint32_t m = 0; m < ring->n_members; m++) {
-        bool takes =
-            rf_shard_alive(shard, (uint16_t)m) && !rf_shard_circuit_open(shard, (uint16_t)m) &&
-            (!self->write || rf_storage_takes_values(rf_shard_storage(shard, (uint16_t)m)));
-        self->n += ring->regions[m] == region &&
-                   rf_state_owns(ring->members[m].state, self->group) && !takes;
+    uint64_t digest = rf_hash64(rf_slice(abilities, view->ring->n_members), view->ring->digest);
+    for (uint32_t t = 0; t < view->n_tables; t++) {
+        const struct rf_table *table = &view->tables[t];
+        uint64_t               facts[3] = {table->layout, table->side[0].read_quorum,
+                                           table->side[0].write_quorum};
+        digest = rf_hash64(rf_slice(facts, sizeof(facts)), digest);
     }
-    return self->n;
+    if (digest != last.digest) {
+        memset(&last, 0, sizeof(last));
+        last.digest = digest;
+        for (uint32_t t = 0; t < view->n_tables; t++) {
+            struct rf_availability of = rf_availability_of(view, &view->tables[t], abilities);
+            for (uint32_t l = 0; l < RF_OUTAGES; l++) {
+                last.fails[l] |= of.lost[l] > 0;
+            }
+        }
+    }
+    return last.fails[kind];
 }
 
-/* The replicas that are left to a key if all missing owners are among its own. @param row of any key: all have the same regions */
-static uint32_t count_left(struct missing *missing, const uint16_t *row, uint32_t n)
-{
-    const uint64_t *regions = rf_shard_view(missing->host->shard)->ring->regions;
-    uint32_t        left = 0;
-    for (uint32_t i = 0, rank = 0; i < n; i++) {
-        rank = i != 0 && regions[row[i]] == regions[row[i - 1]] ? rank + 1 : 0;
-        left += rank >= count_missing(missing, regions[row[i]]);
-    }
-    return left;
-}
-
-/* Replicas that such a request needs. @param group of owners: 0 before a change, 1 after it */
-static uint32_t needed_for(const struct rf_table *table, struct rf_slice what, uint32_t group)
-{
-    return rf_slice_is(what, "read")     ? 1
-           : rf_slice_is(what, "strong") ? table->side[group].read_quorum
-                                         : table->side[group].write_quorum;
-}
-
-/* Returns why requests of this kind would fail for a table at least, or NULL. Compares the owners that can serve them
- * with the quorum of each table.
+/* Returns why requests of this kind would fail for a table at least, or NULL.
  * @param ret_elsewhere this node cannot use a table, and other members serve it: they know more */
 static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice what,
                                    bool *ret_elsewhere)
@@ -195,23 +181,10 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
     if (*ret_elsewhere) {
         return merging ? "plugin" : "table";
     }
-    struct missing before = {.host = host, .write = write};
-    struct missing after = {.host = host, .write = write, .group = 1};
-    bool           eventual = rf_slice_is(what, "read");
-    for (uint32_t t = 0; t < view->n_tables; t++) {
-        const struct rf_table *table = &view->tables[t];
-        bool                   both = table->side[1].serving != NULL && !eventual;
-        if (eventual && count_left(&before, table->near, table->n_near) != 0) {
-            continue;
-        }
-        if (count_left(&before, table->side[0].serving, table->side[0].n_serving) <
-                needed_for(table, what, 0) ||
-            (both && count_left(&after, table->side[1].serving, table->side[1].n_serving) <
-                         needed_for(table, what, 1))) {
-            return "quorum";
-        }
-    }
-    return NULL;
+    enum rf_outage kind = write                       ? RF_OUTAGE_WRITE
+                          : rf_slice_is(what, "read") ? RF_OUTAGE_READ
+                                                      : RF_OUTAGE_STRONG;
+    return lacks_quorum(host->shard, kind, rf_loop_now(&host->base.loop).mono_us) ? "quorum" : NULL;
 }
 
 void rf_api_health_cluster(struct rf_exchange *exchange)

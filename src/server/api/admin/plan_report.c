@@ -23,19 +23,21 @@ struct report {
     uint32_t racks_now, racks_then; /* the fewest racks that the copies of any key are in */
 };
 
-/* The view of the step that the plan would begin; NULL: it cannot, or there is no memory. */
-static struct rf_view *view_of_plan(struct rf_control_host *host)
+struct rf_view *rf_plan_view(struct rf_control_host *host, const struct rf_map *planned)
 {
     struct rf_map     map = {0};
-    uint32_t          n = rf_control_n_members(host->control);
-    struct rf_member *members = RF_NEW_ARRAY(struct rf_member, n + 1);
+    uint32_t          n = 0;
+    struct rf_member *members = RF_NEW_ARRAY(struct rf_member, planned->n + 1);
     struct rf_ring   *ring = NULL;
     struct rf_view   *view = NULL;
-    if (members != NULL && host->view != NULL &&
-        rf_ok(rf_map_copy(rf_control_map(host->control), &map)) && rf_map_commit(&map) == NULL) {
-        for (uint32_t i = 0; i < n; i++) {
-            members[i] = *rf_control_member(host->control, i);
-            rf_map_fill(&map, &members[i]);
+    if (members != NULL && host->view != NULL && rf_ok(rf_map_copy(planned, &map)) &&
+        rf_map_commit(&map) == NULL) {
+        for (uint32_t i = 0; i < map.n; i++) {
+            if (map.members[i].state != RF_MEMBER_LEFT) {
+                members[n].node = map.members[i].node;
+                memcpy(members[n].name, map.members[i].name, sizeof(members[n].name));
+                rf_map_fill(&map, &members[n++]);
+            }
         }
         if (rf_ok(rf_ring_build(members, n, host->view->ring->seed, &ring))) {
             ring->own_region = host->view->ring->own_region;
@@ -263,13 +265,4 @@ void rf_plan_report_view(struct rf_control_host *host, const struct rf_view *vie
     rf_mem_free(report.nodes);
     rf_mem_free(report.alive);
     rf_mem_free(gets);
-}
-
-void rf_plan_report(struct rf_control_host *host, struct rf_buf *body)
-{
-    struct rf_view *view = view_of_plan(host);
-    if (view != NULL) {
-        rf_plan_report_view(host, view, body);
-    }
-    rf_view_drop(view);
 }

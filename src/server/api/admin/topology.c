@@ -8,12 +8,16 @@
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
+#include "server/api/admin/move_progress.h"
+#include "server/api/admin/stall.h"
 #include "server/api/admin/topology_json.h"
 #include "server/host/control_host.h"
+#include "server/http/connection.h"
+#include "server/http/relay.h"
 
 #define PATH "/admin/v1/plan"
 #define BODY_MAX 65536u
-#define CHANGES_MAX 256u /* in one request */
+#define CHANGES_MAX RF_MEMBERS_MAX /* in one request */
 
 struct topology_ask {
     struct rf_topology_ask base; /* first */
@@ -21,14 +25,23 @@ struct topology_ask {
     /* Sends the answer. Thread: that of the exchange. */
     void (*finish)(struct rf_exchange *exchange, struct rf_buf *body);
     struct rf_buf body;
+    bool          may_ask; /* another member for the progress */
+    uint64_t      keeper;  /* that member; 0: none */
+    struct rf_buf credentials;
 };
 
 /* ---- Between the threads ------------------------------------------------------------------ */
 
 static void write_answer(struct rf_control_host *host, struct rf_topology_ask *base)
 {
+    struct topology_ask *ask = (struct topology_ask *)base;
+    struct rf_buf       *body = &ask->body;
     if (base->rc == RF_OK) {
-        rf_topology_json(host, &((struct topology_ask *)base)->body);
+        rf_topology_json(host, body);
+        ask->keeper = ask->may_ask ? rf_move_progress_keeper(host) : 0;
+    } else if (base->rc == RF_CONFLICT && rf_map_is_moving(rf_control_map(host->control))) {
+        rf_stall_put(host, host->view, body); /* a further member of the problem */
+        rf_buf_append(body, "", 1);
     }
 }
 
@@ -38,10 +51,16 @@ static void reply(struct rf_task *task, struct rf_thread *thread)
     (void)thread;
     if (ask->base.rc != RF_OK || ask->body.failed) {
         rf_exchange_problem(ask->exchange, ask->base.rc == RF_OK ? RF_NO_MEMORY : ask->base.rc,
-                            ask->base.why[0] == 0 ? NULL : ask->base.why, NULL);
+                            ask->base.why[0] == 0 ? NULL : ask->base.why,
+                            ask->body.failed ? NULL : (const char *)ask->body.data);
         return;
     }
-    ask->finish(ask->exchange, &ask->body); /* which frees the body */
+    if (ask->keeper != 0) {
+        rf_move_progress_answer(ask->exchange, &ask->body, ask->keeper,
+                                rf_buf_slice(&ask->credentials));
+    } else {
+        ask->finish(ask->exchange, &ask->body); /* which frees the body */
+    }
     ask->body = (struct rf_buf){0};
 }
 
@@ -49,6 +68,7 @@ static void release(struct rf_task *task)
 {
     struct topology_ask *ask = (struct topology_ask *)task;
     rf_buf_fini(&ask->body);
+    rf_buf_fini(&ask->credentials);
     rf_mem_free(ask->base.changes);
 }
 
@@ -119,6 +139,8 @@ static void give(struct rf_exchange *exchange, const struct rf_topology_change *
     ask->base.n_changes = n;
     ask->base.alone = commits && n > 1;
     ask->base.waits = waits;
+    ask->may_ask = n == 0 && !exchange->conn->is_member;
+    rf_relay_put_credentials(exchange, &ask->credentials);
     ask->finish = commits && !waits ? finish_begun : finish_json;
     send_ask(ask);
 }

@@ -9,6 +9,7 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/plan_report.h"
 #include "server/api/admin/regions.h"
+#include "server/api/admin/stall.h"
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 
@@ -149,9 +150,13 @@ void rf_topology_json(struct rf_control_host *host, struct rf_buf *body)
     put_moves(body, host);
     rf_json_u64(body, "former_bytes",
                 rf_shard_host_sum_stats(host->base.server).store.former_bytes);
-    if (strcmp(state_of(map), "planned") == 0) {
-        rf_plan_report(host, body);
+    struct rf_view *planned =
+        strcmp(state_of(map), "planned") == 0 ? rf_plan_view(host, map) : NULL;
+    if (planned != NULL) {
+        rf_plan_report_view(host, planned, body);
     }
+    rf_stall_put(host, rf_map_is_moving(map) ? host->view : planned, body);
+    rf_view_drop(planned);
     rf_json_close(body, "}");
 }
 

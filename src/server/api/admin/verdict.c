@@ -138,6 +138,13 @@ static bool is_node(const struct verdict *verdict, uint32_t m)
     return ring->members[m].state != RF_MEMBER_LEFT && !rf_ring_is_former_id(ring, m);
 }
 
+/* The first report of a node has no alarms yet, and a crash is what leaves losses. */
+static bool has_own_loss(struct rf_server *server)
+{
+    struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
+    return stats.store.damages + stats.store.lost_partitions != 0;
+}
+
 static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *host,
                               const struct rf_member *member, uint16_t m)
 {
@@ -151,16 +158,19 @@ static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *hos
         const struct member_alarm alarm = {m, figures.tables[t]};
         rf_buf_append(&verdict->table_alarms, &alarm, sizeof(alarm));
     }
+    bool is_self = member->node == rf_db_node(host->base.server->db);
     return (figures.of[RF_FIGURE_ALARMS] & UINT32_MAX) |
+           (is_self && has_own_loss(host->base.server) ? RF_ALARM_DAMAGED : 0) |
            (rf_ring_has_namesake(verdict->view->ring, m) ? REBUILDING : 0) |
-           (rf_shard_circuit_open(host->shard, m) ? SILENT : 0) |
+           (rf_shard_circuit_open(host->shard, m, rf_loop_now(&host->base.loop).mono_us) ? SILENT
+                                                                                         : 0) |
            (storage == RF_STORAGE_FULL ? FULL : 0) |
            (storage == RF_STORAGE_READ_ONLY ? READ_ONLY : 0) |
            (storage == RF_STORAGE_BEHIND ? BEHIND : 0);
 }
 
 /* A node that stops, or has a bad disk or clock, still knows the cluster, and the others report the same of it. */
-static struct rf_not_ready find_cut_off(struct rf_shard_host *host)
+struct rf_not_ready rf_verdict_cut_off(struct rf_shard_host *host)
 {
     struct rf_not_ready reason = rf_api_not_ready(host);
     const char         *word = reason.word == NULL ? "" : reason.word;
@@ -269,7 +279,7 @@ static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
                                 .view = view,
                                 .n_members = view == NULL ? 0 : view->ring->n_members,
                                 .n_tables = view == NULL ? 0 : view->n_tables,
-                                .cut_off = find_cut_off(host)};
+                                .cut_off = rf_verdict_cut_off(host)};
     uint8_t *abilities = RF_NEW_ARRAY(uint8_t, 2 * verdict->n_members + 1);
     verdict->troubles = RF_NEW_ARRAY(uint64_t, verdict->n_members + 1);
     verdict->tables = RF_NEW_ARRAY(struct rf_availability, verdict->n_tables + 1);

@@ -103,6 +103,21 @@ static void silent_peer_is_left_out(void **state)
     assert_int_equal(1, opened(bench));
 }
 
+/* Without requests nothing closes a circuit. The peer must not count as silent for ever. */
+static void old_silence_is_not_reported(void **state)
+{
+    struct bench *bench = *state;
+    uint32_t      peers[2], n_now = 0, n_later = 0;
+    find_peers(bench, peers);
+    open_circuit(bench, 1u << peers[0]);
+    for (uint16_t m = 0; m < NODES; m++) {
+        n_now += rf_shard_circuit_open(bench->shard, m, bench->now.mono_us);
+        n_later += rf_shard_circuit_open(bench->shard, m, bench->now.mono_us + 61000000);
+    }
+    assert_int_equal(1, n_now);
+    assert_int_equal(0, n_later);
+}
+
 /* The pauses between probes grow up to 30 s, and are random. */
 static void probes_become_rare(void **state)
 {
@@ -274,6 +289,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(silent_peer_is_left_out, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(old_silence_is_not_reported, set_up, tear_down),
         cmocka_unit_test_setup_teardown(probes_become_rare, set_up, tear_down),
         cmocka_unit_test_setup_teardown(quorum_needs_answers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(half_of_the_answers_suffice, set_up, tear_down),
