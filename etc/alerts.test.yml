@@ -304,6 +304,19 @@ tests:
             exp_annotations:
               summary: "a uses more than 90% of its file descriptors."
               action: "Raise LimitNOFILE, or lower `limits.max_connections`."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_backup_degraded{job="node", instance="a", cluster="prod"}', values: 0 1 0}
+    alert_rule_test:
+      - {alertname: RingfortBackupDegraded, eval_time: 0m}
+      - alertname: RingfortBackupDegraded
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: prod}
+            exp_annotations:
+              summary: "The last backup of prod may lack writes."
+              action: "Bring back the nodes that `ringfort health` names, and take another backup."
+      - {alertname: RingfortBackupDegraded, eval_time: 2m}
   # The clock of a test begins at 0, so -108000 is 30 hours ago. An old file of prod was left on the machine a.
   - interval: 1m
     input_series:

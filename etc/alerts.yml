@@ -176,6 +176,12 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.cluster }} is more than 30 hours old."
           action: "See `journalctl -u ringfort-backup`."
+      - alert: RingfortBackupDegraded
+        expr: max by (cluster) (ringfort_backup_degraded) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.cluster }} may lack writes."
+          action: "Bring back the nodes that `ringfort health` names, and take another backup."
       - alert: RingfortBackupJobTooOld
         expr: time() - max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~"ringfort.*-backup"}) > 30 * 3600
         labels: {severity: warning}

@@ -80,6 +80,7 @@ runs() {
     sweep 3 --seconds 8 --shards 1 --folds --scenario topology
     sweep 8 --seconds 10 --restore --scenario topology
     sweep 4 --seconds 10 --restore --scenario purge
+    sweep 4 --seconds 5 --restore --scenario hints
     sweep 4 --seconds 10 --restore --scenario rot --engine --siblings
     sweep 8 --seconds 10 --counters
     sweep 2 --seconds 10 --counters --engine
@@ -124,7 +125,7 @@ printf '%s\n' "$output"
 # storage engines that roll back, stamps that are passed, digests of listings that match and that do not, changes that are read after a
 # power cut, gaps, and retries of updates. The few seeds of `commit` may miss one of these by chance.
 [ "$mode" != commit ] || exit 0
-for counter in hints_expired repaired purged rebuilt_losses backups restores rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled; do
+for counter in hints_expired repaired purged rebuilt_losses backups restores unfilled rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

@@ -31,6 +31,8 @@ type ListOptions struct {
 	Limit int
 	// Cursor goes on behind the page that had it.
 	Cursor string
+	// Consistency is by default Strong, and always so for WatchItems. Eventual needs one replica of each key, which may have missed writes.
+	Consistency Consistency
 }
 
 // Page is a part of a listing. It may be short or empty, but only the last one has no Cursor.
@@ -59,6 +61,9 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 	r.query.Set("values", strconv.FormatBool(o.Values))
 	if o.Reverse {
 		r.query.Set("reverse", "true")
+	}
+	if o.Consistency != "" && o.Consistency != Strong { // nodes before 0.4.0 refuse the parameter
+		r.query.Set("consistency", string(o.Consistency))
 	}
 	if o.Limit != 0 {
 		r.query.Set("limit", strconv.Itoa(o.Limit))

@@ -88,6 +88,8 @@ export interface ListOptions {
   limit?: number;
   /** Without it the items have empty values. */
   values?: boolean;
+  /** "eventual" needs one replica of each key, which may have missed writes. Default, and always for `watchItems`: "strong". */
+  consistency?: "eventual" | "strong";
   /** Ends the call, which then throws the signal's reason. */
   signal?: Signal;
 }

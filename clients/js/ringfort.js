@@ -177,12 +177,13 @@ function queryOf(params) {
 }
 
 function listingOf(method, options) {
-  const { table, prefix, start, end, reverse, limit, values = false, signal, ...others } = optionsOf(method, options);
+  const { table, prefix, start, end, reverse, limit, values = false, consistency, signal, ...others } = optionsOf(method, options);
   warnOfOthers(method, others);
   const most = limit ?? Infinity;
   if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
   const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : wellFormed(key)) : undefined);
-  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values };
+  const weaker = consistency === "strong" ? undefined : consistency; // nodes before 0.4.0 refuse the parameter
+  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values, consistency: weaker };
   return { table, limit: most, params, signal, needsOrder: [start, end, params.reverse].some(isGiven) };
 }
 

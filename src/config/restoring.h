@@ -14,7 +14,7 @@ struct rf_restoring {
     char tables[17]; /* a hash of the incarnations of all tables of the restore, once they exist */
     int64_t  units;  /* in all slices */
     uint32_t n_slices;
-    uint32_t done[RF_RESTORING_SLICES_MAX]; /* units of each slice that all replicas have */
+    uint32_t done[RF_RESTORING_SLICES_MAX]; /* units of each slice that are stored */
 };
 
 /* Reads the setting. @param tree NULL: the definition has none */
@@ -27,7 +27,7 @@ static inline bool rf_is_restoring(const struct rf_restoring *restoring)
 {
     return restoring->id[0] != 0;
 }
-/* The units that all replicas have. */
+/* The units that are stored. */
 uint64_t rf_restoring_done(const struct rf_restoring *restoring);
 
 /* Why a table cannot go from one state to the other; NULL: it can. A restore begins with a new table, only goes forward, and

@@ -67,6 +67,7 @@ void rf_event_drop(const struct rf_event *event)
     case RF_EV_CLOCK:
     case RF_EV_REPAIR:
     case RF_EV_DIFFERS:
+    case RF_EV_ABSENT:
     case RF_EV_RATE:
     default:
         break;
@@ -91,6 +92,9 @@ struct rf_event rf_event_for_others(const struct rf_effect *effect)
         break;
     case RF_FX_CHANGES:
         event = (struct rf_event){.kind = RF_EV_TOPOLOGY};
+        break;
+    case RF_FX_ABSENT:
+        event.kind = RF_EV_ABSENT;
         break;
     case RF_FX_DIFFERS:
         event.kind = RF_EV_DIFFERS;

@@ -67,6 +67,9 @@ struct rf_list_op {
     /* A range goes from row.key to this key, which is excluded, or included in reverse. An empty key is no bound. */
     struct rf_slice end_key;
     bool            for_backup; /* it misses nothing that a write quorum has */
+    bool
+        may_degrade; /* with that: a range without such a quorum is read from the owners that are left */
+    bool is_eventual; /* one owner of each range is enough */
 };
 
 #define RF_NEVER_EXPIRES UINT64_MAX
@@ -107,6 +110,11 @@ struct rf_client_op {
 static inline bool rf_op_is_stamped(const struct rf_client_op *op)
 {
     return op->versioning == RF_BY_STAMP;
+}
+
+static inline bool rf_op_lists_eventually(const struct rf_client_op *op)
+{
+    return op->kind == RF_CLIENT_LIST && op->list.is_eventual;
 }
 
 static inline bool rf_op_is_conditional(const struct rf_client_op *op)
@@ -159,6 +167,7 @@ enum rf_event_kind {
     RF_EV_TOPOLOGY, /* control: an operator's command about who owns tokens; shard: owners may change soon */
     RF_EV_RATE,    /* control: requests came that a limit is about */
     RF_EV_DIFFERS, /* control: this node and `peer.node` have different maps, as a shard has noticed */
+    RF_EV_ABSENT, /* control: RF_FX_ABSENT of a shard */
 };
 
 enum rf_topology_command {
@@ -264,6 +273,7 @@ struct rf_reply {
     bool       replayed;        /* keyed write: completed under the version of a former request */
     uint8_t    acked;           /* answers got … */
     uint8_t    needed;          /* … and needed, for problem details */
+    bool       is_degraded;     /* listing: some range had fewer answers than a backup needs */
     /* When the operation asked for it and a record was free. Valid until the machine's next step. */
     const struct rf_explain *explain;
     struct rf_row            row; /* GET found: the item. GET of a deleted or expired one, and
@@ -295,6 +305,7 @@ enum rf_effect_kind {
     RF_FX_CHANGES,  /* control: owners may change within the next seconds, for the shards */
     RF_FX_TOPOLOGY, /* control: the command with this ticket is over; text NULL: the members have agreed; else why not */
     RF_FX_DIFFERS, /* shard: `node` has another map, or places a table in another way; for control */
+    RF_FX_ABSENT, /* shard: a restore could go on if the map named the owners that are down; for control */
     RF_FX_TWIN, /* control: another process runs with this node's id; text: its address, or empty */
     RF_FX_GENERATION, /* control: peers know a generation of this node that it never had; it goes on in this
                          one. To be made durable before the effects that follow */

@@ -14,6 +14,7 @@ struct rf_row_page {
     bool            more;  /* the interval has further rows, or may have */
     uint64_t        token; /* they begin here, … */
     struct rf_slice key;   /* … behind this key; empty: with the token's first row */
+    bool is_degraded; /* some rows are from too few replicas; only if the request allows that */
 };
 
 #define RF_ROW_PAGE_TAIL 11u /* bytes behind the key */
@@ -61,7 +62,7 @@ static inline void rf_row_page_end(struct rf_buf *rows, const struct rf_row_page
     rf_buf_append_slice(rows, page->key);
     rf_put_u16(rows, (uint16_t)page->key.size);
     rf_put_u64(rows, page->token);
-    rf_put_u8(rows, page->more);
+    rf_put_u8(rows, (uint8_t)(page->more | page->is_degraded << 1));
 }
 
 /* The page borrows the bytes. False: they are no page. */
@@ -73,11 +74,12 @@ static inline bool rf_row_page_decode(struct rf_slice bytes, struct rf_row_page 
     size_t         size = bytes.size - RF_ROW_PAGE_TAIL;
     const uint8_t *tail = bytes.data + size;
     size_t         key_size = rf_load_le(tail, 2);
-    if (key_size > RF_KEY_MAX || key_size > size || tail[10] > 1) {
+    if (key_size > RF_KEY_MAX || key_size > size || tail[10] > 3) {
         return false;
     }
     *ret_page = (struct rf_row_page){.rows = rf_slice(bytes.data, size - key_size),
-                                     .more = tail[10] != 0,
+                                     .more = (tail[10] & 1) != 0,
+                                     .is_degraded = (tail[10] & 2) != 0,
                                      .token = rf_load_le(tail + 2, 8),
                                      .key = rf_slice(tail - key_size, key_size)};
     return true;

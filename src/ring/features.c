@@ -19,6 +19,7 @@ static const struct {
     {RF_FEATURE_UPDATES, "changes of a table's conflict plugin"},
     {RF_FEATURE_REGIONS, "regions"},
     {RF_FEATURE_COMPLETIONS, "idempotency keys of updates and conditional writes"},
+    {RF_FEATURE_UNFILLED, "restores beside a node that is down"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

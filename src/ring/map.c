@@ -10,7 +10,9 @@
 #include "ring/map_regions.h"
 #include "ring/map_rights.h"
 #include "ring/map_tables.h"
+#include "ring/map_unfilled.h"
 
+#define MAP_FORMAT_UNFILLED 7u /* only while a table has such owners */
 #define MAP_FORMAT 6u
 #define MAP_FORMAT_PLAIN 5u /* without features: nodes of release 0.1 read it */
 
@@ -173,7 +175,10 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
         rf_buf_append_slice(buf, rf_map_share_bytes(map->share));
         return;
     }
-    rf_put_u8(buf, map->features == 0 ? MAP_FORMAT_PLAIN : MAP_FORMAT);
+    bool has_unfilled = rf_map_n_unfilled(map) != 0;
+    rf_put_u8(buf, map->features == 0 ? MAP_FORMAT_PLAIN
+                   : has_unfilled     ? MAP_FORMAT_UNFILLED
+                                      : MAP_FORMAT);
     rf_put_varint(buf, map->epoch);
     rf_put_varint(buf, map->layout);
     rf_put_varint(buf, map->n);
@@ -194,6 +199,9 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
         rf_put_u64(buf, map->secret);
         rf_map_sources_encode(buf, map);
     }
+    if (has_unfilled) {
+        rf_map_unfilled_encode(buf, map);
+    }
 }
 
 uint64_t rf_map_digest(const struct rf_map *map)
@@ -211,7 +219,7 @@ uint64_t rf_map_digest(const struct rf_map *map)
         digest = rf_hash64(rf_slice_str(member->rack), digest);
         digest = rf_hash64(rf_slice_str(member->tokens_of), digest);
     }
-    digest ^= map->features + map->secret;
+    digest = rf_map_unfilled_digest(map, digest ^ (map->features + map->secret));
     return rf_map_rights_digest(map, rf_map_tables_digest(map, digest));
 }
 
@@ -282,7 +290,7 @@ struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
     uint8_t          format = rf_get_u8(&reader);
     struct rf_map    map = {.epoch = rf_get_varint(&reader), .layout = rf_get_varint(&reader)};
     uint64_t         n = rf_get_varint(&reader);
-    if (reader.bad || format < MAP_FORMAT_PLAIN || format > MAP_FORMAT || n > RF_MAP_MAX ||
+    if (reader.bad || format < MAP_FORMAT_PLAIN || format > MAP_FORMAT_UNFILLED || n > RF_MAP_MAX ||
         n > reader.rest.size) {
         return rf_result(RF_CORRUPT);
     }
@@ -305,12 +313,15 @@ struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
     }
     struct rf_result result = rf_map_tables_decode(&reader, &map);
     result = rf_ok(result) ? rf_map_rights_decode(&reader, &map) : result;
-    if (rf_ok(result) && format == MAP_FORMAT) {
+    if (rf_ok(result) && format >= MAP_FORMAT) {
         map.features = rf_get_u32(&reader);
         map.secret = rf_get_u64(&reader);
         rf_map_sources_decode(&reader, &map);
         reader.bad = reader.bad || (map.features & RF_FEATURE_FULL_MAP) == 0 ||
                      (map.features & ~RF_FEATURES) != 0;
+    }
+    if (rf_ok(result) && format == MAP_FORMAT_UNFILLED) {
+        result = rf_map_unfilled_decode(&reader, &map);
     }
     if (rf_ok(result)) {
         result = reader.bad || reader.rest.size != 0 ? rf_result(RF_CORRUPT) : check(&map);

@@ -192,8 +192,10 @@ const char *rf_map_drop(struct rf_map *map, const char *name)
     }
     rf_blob_drop(table->text);
     rf_blob_drop(table->next);
+    rf_blob_drop(table->unfilled);
     table->text = NULL;
     table->next = NULL;
+    table->unfilled = NULL;
     table->places = 0;
     table->next_places = 0;
     table->file_ms = 0;
@@ -251,6 +253,7 @@ void rf_map_tables_fini(struct rf_map *map)
     for (uint32_t t = 0; t < map->n_tables; t++) {
         rf_blob_drop(map->tables[t].text);
         rf_blob_drop(map->tables[t].next);
+        rf_blob_drop(map->tables[t].unfilled);
     }
     rf_mem_free(map->tables);
     map->tables = NULL;
@@ -273,6 +276,7 @@ struct rf_result rf_map_tables_copy(const struct rf_map *map, struct rf_map *ret
         *table = map->tables[ret_copy->n_tables];
         table->text = table->text == NULL ? NULL : rf_blob_take(table->text);
         table->next = table->next == NULL ? NULL : rf_blob_take(table->next);
+        rf_blob_take(table->unfilled);
     }
     return rf_result(RF_OK);
 }

@@ -30,6 +30,8 @@ struct rf_map_table {
     uint64_t file_ms;
     /* Only of a file that a node offers: the features (ring/features.h) of its settings */
     uint32_t needs;
+    /* ring/map_unfilled.h. It is no part of the definition, nor of its digest */
+    struct rf_blob *unfilled;
 };
 
 /* Id of a table, from which all nodes know it. */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "plugins/call/guard.h"
+#include "ring/map_unfilled.h"
 #include "ring/sides.h"
 
 #define VIEW_MAGIC 0x56494557u
@@ -82,6 +83,7 @@ void rf_view_drop(struct rf_view *view)
         rf_plugin_use_drop(view->tables[t].side[0].placement);
         rf_plugin_use_drop(view->tables[t].side[1].placement);
         rf_plugin_use_drop(view->tables[t].conflict);
+        rf_blob_drop(view->tables[t].unfilled);
     }
     rf_mem_free(view->tables);
     rf_mem_free(view->by_id);
@@ -422,6 +424,7 @@ static struct rf_result fill_tables(struct rf_view *view, const struct rf_table 
         rf_plugin_use_take(view->tables[t].side[0].placement);
         rf_plugin_use_take(view->tables[t].side[1].placement);
         rf_plugin_use_take(tables[t].conflict);
+        rf_blob_take(tables[t].unfilled);
         view->n_tables = t + 1;
         insert_id(view, t);
         result = place_table(view, &view->tables[t], &sides, before);
@@ -489,6 +492,11 @@ void rf_view_serving(const struct rf_table *table, uint32_t position, struct rf_
 void rf_view_near(const struct rf_table *table, uint32_t position, struct rf_owners *ret_owners)
 {
     join_owners(table->near, table->n_near, NULL, 0, position, ret_owners);
+}
+
+bool rf_table_is_unfilled(const struct rf_table *table, uint64_t node)
+{
+    return table->unfilled != NULL && rf_unfilled_has(table->unfilled, node);
 }
 
 bool rf_view_moves(const struct rf_view *view)

@@ -9,6 +9,7 @@
 #include "ring/ring.h"
 
 struct rf_rate;
+struct rf_blob;
 
 /* Owners of a table: a row of `n` members for each position of the ring, region by region. */
 struct rf_placed {
@@ -63,12 +64,15 @@ struct rf_table {
     /* For eventual reads: the owners before a change in this node's region; without any, the serving set. */
     uint8_t   n_near;
     uint16_t *near;
+    /* Owners that may lack restored rows (ring/map_unfilled.h). A view has one reference. */
+    struct rf_blob *unfilled;
 };
 
 struct rf_view {
     uint32_t         magic;
     _Atomic uint32_t refs;
     uint64_t         epoch; /* of the last map that has changed owners: `layout` of struct rf_map */
+    uint64_t         map_epoch; /* of the map itself */
     struct rf_ring
             *ring; /* one reference; while owners change, it has the tokens before and after */
     bool     has_completions; /* the map has RF_FEATURE_COMPLETIONS */
@@ -127,6 +131,8 @@ static inline bool rf_table_has_no_owner(const struct rf_table *table)
 {
     return table->side[0].regions.n != 0 && table->side[0].all.n == 0;
 }
+/* Has a restore gone on without this owner? It cannot say what the table has until it has copied it. */
+bool rf_table_is_unfilled(const struct rf_table *table, uint64_t node);
 /* Do owners of the table change? */
 static inline bool rf_table_moves(const struct rf_view *view, const struct rf_table *table)
 {

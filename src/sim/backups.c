@@ -36,6 +36,7 @@ void rf_sim_maybe_back_up(struct rf_sim *sim, uint32_t node)
     struct rf_sim_backup *backup = &sim->backup;
     if (takes_backups(sim) && !backup->listing.runs && rf_sim_random(sim, ONE_IN) == 0) {
         begin(sim, node);
+        backup->listing.may_degrade = rf_sim_random(sim, 4) == 0;
     }
     if (backup->listing.runs && !backup->waits) {
         /* The node that no other client uses is the one that misses writes, and its own store answers first. */
@@ -76,6 +77,9 @@ static void check_key(struct rf_sim *sim, uint32_t key, const struct rf_row *row
         rf_sim_violation(sim, "key %u: a backup has it twice", key);
     }
     backup->listing.listed[key] = true;
+    if (backup->listing.is_degraded) {
+        return; /* it has said that it may lack writes */
+    }
     if (sim->options.counters) {
         rf_sim_check_saved_counter(sim, &read, row);
     } else if (sim->options.siblings) {
@@ -94,6 +98,7 @@ static void end(struct rf_sim *sim)
     }
     sim->backup.listing.runs = false;
     sim->result.backups++;
+    sim->result.degraded += sim->backup.listing.is_degraded;
 }
 
 void rf_sim_backed_up(struct rf_sim *sim, const struct rf_reply *reply, bool may_fail)
@@ -111,6 +116,10 @@ void rf_sim_backed_up(struct rf_sim *sim, const struct rf_reply *reply, bool may
         }
         return;
     }
+    if (reply->is_degraded && !(may_fail && backup->listing.may_degrade)) {
+        rf_sim_violation(sim, "a backup is degraded without leave, or without any fault");
+    }
+    backup->listing.is_degraded |= reply->is_degraded;
     for (; rows.size != 0 && rf_ok(rf_row_decode(&rows, &row)); found++) {
         rf_sim_saw_row(sim, &row);
         check_key(sim, rf_sim_key_number(row.key), &row);

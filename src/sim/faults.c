@@ -229,6 +229,7 @@ void rf_sim_fault(struct rf_sim *sim)
     default:
         rf_unreachable();
     }
+    rf_sim_keep_absent(sim);
 }
 
 void rf_sim_heal(struct rf_sim *sim)
@@ -252,4 +253,5 @@ void rf_sim_heal(struct rf_sim *sim)
             rf_sim_node_start(sim, node);
         }
     }
+    rf_sim_keep_absent(sim);
 }

@@ -31,6 +31,8 @@ void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_
     op.table = RF_SIM_TABLE;
     op.watched = listing->watched;
     op.list.for_backup = client == RF_SIM_BACKUP;
+    op.list.may_degrade = listing->may_degrade;
+    op.list.is_eventual = listing->is_eventual;
     struct rf_event event = {.kind = RF_EV_CLIENT, .as.client = op};
     rf_sim_push(sim, &sim->nodes[listing->node],
                 (uint32_t)rf_sim_random(sim, sim->options.n_shards), &event);
@@ -65,6 +67,7 @@ void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
     listing->prefix =
         rf_slice_str((sim->options.groups ? group_prefixes : prefixes)[rf_sim_random(sim, 3)]);
     listing->watched = rf_sim_random(sim, 2) == 0;
+    listing->is_eventual = !listing->watched && rf_sim_random(sim, 2) == 0;
     memcpy(listing->floors, sim->floors[rf_sim_scope(sim, node)], sizeof(listing->floors));
     struct rf_page from = {.n_partitions = rf_sim_partitions(sim)};
     if (sim->options.groups && sim->n_views != 0 && rf_sim_random(sim, 3) != 0) {
@@ -78,7 +81,7 @@ void rf_sim_maybe_list(struct rf_sim *sim, uint32_t node)
 /* The floors of tables with siblings are not versions of rows. Weak reads may miss a write. */
 static bool has_floors(const struct rf_sim *sim)
 {
-    return !sim->options.siblings &&
+    return !sim->options.siblings && !sim->listing.is_eventual &&
            sim->table.side[0].read_quorum + sim->table.side[0].write_quorum >
                sim->table.side[0].copies;
 }
@@ -126,10 +129,13 @@ bool rf_sim_may_be_gone(const struct rf_sim *sim, uint32_t key, const struct rf_
 static void check_complete(struct rf_sim *sim)
 {
     const struct rf_sim_listing *listing = &sim->listing;
-    for (uint32_t key = 0; key < sim->n_keys && has_floors(sim); key++) {
+    for (uint32_t key = 0; key < sim->n_keys; key++) {
         char space[16];
-        if (!listing->listed[key] && is_asked_for(listing, rf_sim_key(sim, key, space)) &&
-            !rf_sim_may_be_gone(sim, key, &listing->floors[key], UINT64_MAX)) {
+        if (listing->listed[key] || !is_asked_for(listing, rf_sim_key(sim, key, space))) {
+            continue;
+        }
+        rf_sim_check_denial(sim, key);
+        if (has_floors(sim) && !rf_sim_may_be_gone(sim, key, &listing->floors[key], UINT64_MAX)) {
             rf_sim_violation(sim, "key %u: a listing through node %u lacks it", key, listing->node);
         }
     }

@@ -371,6 +371,8 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->repaired += one->repaired;
     sum->backups += one->backups;
     sum->restores += one->restores;
+    sum->degraded += one->degraded;
+    sum->unfilled += one->unfilled;
     sum->purged += one->purged;
     sum->given_up += one->given_up;
 }
@@ -411,9 +413,9 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            " stamped=%" PRIu64 " passed=%" PRIu64 " unsure=%" PRIu64 " too_hard=%" PRIu64
            " read_repairs=%" PRIu64 " hints_stored=%" PRIu64 " hints_replayed=%" PRIu64
            " hints_expired=%" PRIu64 " compared=%" PRIu64 " repaired=%" PRIu64 " purged=%" PRIu64
-           " given_up=%" PRIu64 " backups=%" PRIu64 " restores=%" PRIu64 " explained=%" PRIu64
-           " events=%" PRIu64 " messages=%" PRIu64 " digest=%016" PRIx64
-           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " given_up=%" PRIu64 " backups=%" PRIu64 " restores=%" PRIu64 " degraded=%" PRIu64
+           " unfilled=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
+           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
            sum->reads_checked, sum->crashes, sum->partitions, sum->cuts, sum->regions_lost,
            sum->layouts, sum->commands, sum->disks_lost, sum->renewed, sum->late_requests,
@@ -423,8 +425,9 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            sum->replays, sum->conflicts, sum->folded, sum->recalled, sum->stamped, sum->passed,
            sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored, sum->hints_replayed,
            sum->hints_expired, sum->compared, sum->repaired, sum->purged, sum->given_up,
-           sum->backups, sum->restores, sum->explained, sum->events, sum->messages, sum->digest,
-           (double)sum->simulated_us / 1e6, seconds, (double)sum->simulated_us / 1e6 / seconds);
+           sum->backups, sum->restores, sum->degraded, sum->unfilled, sum->explained, sum->events,
+           sum->messages, sum->digest, (double)sum->simulated_us / 1e6, seconds,
+           (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {
         fprintf(file,

@@ -386,6 +386,7 @@ static void do_effect(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
     case RF_FX_STORAGE:
     case RF_FX_CHANGES:
     case RF_FX_DIFFERS:
+    case RF_FX_ABSENT:
         mail_to_others(sim, node, machine, effect);
         break;
     case RF_FX_TOPOLOGY:

@@ -1,18 +1,23 @@
 /* A run that begins with a restore (`--restore`). The table is `restoring`, and gets rows from long ago while the faults of the
- * scenario go on. When all replicas have acknowledged each row, a change of the map opens the table, and the usual clients begin.
+ * scenario go on. When each row is acknowledged, a change of the map opens the table, and the usual clients begin.
  * For their checks, the restored rows are writes that were acknowledged before the run. */
 #include "format/set.h"
 #include "plugins/call/conflict.h"
+#include "ring/map_unfilled.h"
 #include "sim/sim_private.h"
 
 #define OLD_S (40u * 86400) /* longer than any tombstone_grace */
 #define SIBLINGS_MAX 3u
 #define PAUSE_US 300000u    /* at most, between two rows */
-#define MEND_US 8000000u    /* a restore needs all nodes: so often somebody ends all faults */
-#define FAULTS_US 40000000u /* after that, no new ones begin until the table is open */
+#define MEND_US 8000000u    /* a restore needs all live nodes: so often somebody ends all faults */
+#define FAULTS_US 60000000u /* after that, no new ones begin until the table is open */
 #define LONGEST_US 600000000u
-#define SPREAD_US 100000u /* the shards of a node have its map by then */
-#define LATE_ONE_IN 50u   /* requests of clients are followed by a late row */
+#define SPREAD_US 100000u    /* the shards of a node have its map by then */
+#define ABSENT_US 14000000u  /* at least: the node is declared dead */
+#define FREEZE_US 2000000u   /* outlasts the time between two faults */
+#define READS_US 12000000u   /* of the open table, before anybody writes */
+#define FILLED_US 200000000u /* a copy may just have begun to wait for its longest timeout */
+#define LATE_ONE_IN 50u      /* requests of clients are followed by a late row */
 
 /* ---- The backup ----------------------------------------------------------------------------- */
 
@@ -78,6 +83,90 @@ static uint64_t make_backup(struct rf_sim *sim)
     return keys;
 }
 
+/* ---- Absent owners -------------------------------------------------------------------------- */
+
+/* The other scenarios have no faults, or count on their own. */
+static void maybe_send_away(struct rf_sim *sim)
+{
+    struct rf_sim_restore *restore = &sim->restore;
+    enum rf_sim_scenario   scenario = sim->options.scenario;
+    bool                   has_spared = sim->spared != sim->n_nodes;
+    bool                   is_wild = scenario == RF_SIM_CHAOS || scenario == RF_SIM_ROT ||
+                   scenario == RF_SIM_TOPOLOGY || scenario == RF_SIM_PURGE;
+    struct rf_sim_node *node =
+        &sim->nodes[has_spared ? sim->spared : rf_sim_random(sim, sim->n_nodes)];
+    if ((is_wild || has_spared) && node->up && node->epoch != 0 &&
+        sim->now_us >= restore->back_us && rf_sim_random(sim, 8) == 0) {
+        restore->absent = node;
+        restore->back_us = sim->now_us + ABSENT_US + rf_sim_random(sim, ABSENT_US);
+        restore->absence = has_spared ? RF_SIM_DEAD : (uint8_t)rf_sim_random(sim, RF_SIM_ABSENCES);
+        rf_sim_keep_absent(sim);
+    }
+}
+
+void rf_sim_keep_absent(struct rf_sim *sim)
+{
+    const struct rf_sim_restore *restore = &sim->restore;
+    struct rf_sim_node          *node = restore->absent;
+    if (node == NULL || !node->up || !sim->load || restore->stops_faults ||
+        sim->now_us >= restore->back_us) {
+        return;
+    }
+    if (restore->absence == RF_SIM_DEAD) {
+        rf_sim_node_crash(sim, node);
+    } else if (restore->absence == RF_SIM_FROZEN) {
+        node->paused_until_us = sim->now_us + FREEZE_US;
+    }
+    for (uint32_t i = 0; restore->absence == RF_SIM_CUT_OFF && i < sim->n_nodes; i++) {
+        sim->blocked[i * sim->n_nodes + node->index] = i != node->index;
+        sim->blocked[node->index * sim->n_nodes + i] = i != node->index;
+    }
+}
+
+void rf_sim_check_denial(struct rf_sim *sim, uint32_t key)
+{
+    const struct rf_row *row = &sim->restore.rows[key];
+    if (rf_row_exists(row) && row->expiry_ms == 0 && sim->load &&
+        (sim->restore.runs ||
+         (!sim->options.siblings && !rf_sim_may_be_gone(sim, key, row, UINT64_MAX)))) {
+        rf_sim_violation(sim, "key %u: a replica denies the restored row (B7)", key);
+    }
+}
+
+/* The absent node returns before clients overwrite what it has missed. Eventual reads show what each replica says. */
+static void read_restored(struct rf_sim *sim)
+{
+    uint64_t end_us = sim->now_us + READS_US;
+    sim->restore.absent = NULL;
+    rf_sim_heal(sim);
+    while (sim->now_us < end_us && !sim->result.violated) {
+        uint32_t             key = (uint32_t)rf_sim_random(sim, sim->n_keys);
+        struct rf_sim_node  *node = &sim->nodes[rf_sim_random(sim, sim->n_nodes)];
+        const struct rf_row *row = &sim->restore.rows[key];
+        if (node->up && rf_row_exists(row)) {
+            struct rf_event event = {
+                .kind = RF_EV_CLIENT,
+                .as.client = {.kind = RF_CLIENT_GET,
+                              .client = RF_SIM_RESTORER + key,
+                              .table = RF_SIM_TABLE,
+                              .row = {.key = row->key, .blob = rf_blob_take(row->blob)}}};
+            rf_sim_push(sim, node, (uint32_t)rf_sim_random(sim, sim->options.n_shards), &event);
+        }
+        rf_sim_until(sim, sim->now_us + rf_sim_random(sim, 10000));
+    }
+}
+
+void rf_sim_check_filled(struct rf_sim *sim)
+{
+    uint64_t end_us = sim->now_us + FILLED_US;
+    while (rf_map_n_unfilled(&sim->map) != 0 && !sim->result.violated) {
+        rf_sim_until(sim, sim->now_us + 5000000);
+        if (sim->now_us >= end_us) {
+            rf_sim_violation(sim, "an owner stays unfilled after healing");
+        }
+    }
+}
+
 /* ---- The restore ---------------------------------------------------------------------------- */
 
 static void send_row(struct rf_sim *sim, uint32_t node, uint32_t key)
@@ -100,6 +189,8 @@ void rf_sim_restored(struct rf_sim *sim, const struct rf_reply *reply)
     rf_assert(key < sim->n_keys);
     if (reply->rc == RF_OK) {
         sim->restore.missing &= ~((uint64_t)1 << key);
+    } else if (reply->rc == RF_ITEM_NOT_FOUND) {
+        rf_sim_check_denial(sim, (uint32_t)key);
     }
 }
 
@@ -120,7 +211,7 @@ static void go_on(struct rf_sim *sim)
         key = (key + 1) % sim->n_keys;
     }
     send_row(sim, (uint32_t)rf_sim_random(sim, sim->n_nodes), key);
-    if (missing == 0 || dice == 0) {
+    if (missing == 0 || dice == 0 || rf_map_table(&sim->map, sim->table.name) == NULL) {
         rf_sim_define_restoring(sim, missing != 0);
     }
 }
@@ -152,6 +243,7 @@ void rf_sim_play_restore(struct rf_sim *sim)
     restore->runs = true;
     restore->missing = make_backup(sim);
     while (!is_open(sim) && !sim->result.violated) {
+        maybe_send_away(sim);
         go_on(sim);
         rf_sim_until(sim, sim->now_us + rf_sim_random(sim, PAUSE_US));
         if (sim->now_us >= mend_us) {
@@ -168,6 +260,11 @@ void rf_sim_play_restore(struct rf_sim *sim)
         }
     }
     rf_sim_until(sim, sim->now_us + (rf_sim_is_calm(sim) ? SPREAD_US : 0));
+    sim->result.unfilled += rf_map_n_unfilled(&sim->map);
+    if (restore->absent != NULL &&
+        (sim->options.scenario == RF_SIM_PURGE || rf_sim_random(sim, 2) == 0)) {
+        read_restored(sim);
+    }
     restore->runs = false;
     restore->stops_faults = false;
     restore->took_us = sim->now_us - start_us;

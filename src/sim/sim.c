@@ -786,6 +786,7 @@ static void end(struct rf_sim *sim)
     }
     check_membership(sim);
     check_idle(sim);
+    rf_sim_check_filled(sim);
     if (sim->options.scenario != RF_SIM_ROT) {
         wait_for_comparisons(sim);
         check_replicas(sim); /* no read has repaired anything yet */

@@ -73,6 +73,8 @@ struct rf_sim_result {
     uint64_t purged;             /* dead rows that all replicas had (model store) */
     uint64_t restamps, unsure, read_repairs, hints_stored, hints_replayed, hints_expired;
     uint64_t backups, restores; /* that were completed */
+    uint64_t degraded;          /* of those backups */
+    uint64_t unfilled;          /* owners, when the tables of those restores opened */
     uint64_t too_hard;          /* keys whose history could not be judged */
     bool     violated;
     char     why[512]; /* the first violation */

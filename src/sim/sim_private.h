@@ -145,6 +145,7 @@ struct rf_sim_neighbour {
 /* The listing that is under way; listings.c. */
 struct rf_sim_listing {
     bool              runs, watched;
+    bool              is_eventual, may_degrade, is_degraded;
     uint32_t          node;
     struct rf_slice   prefix;
     struct rf_listing at;
@@ -165,8 +166,12 @@ struct rf_sim_backup {
 
 /* restores.c */
 struct rf_sim_restore {
-    bool          runs; /* the other clients wait */
-    bool          stops_faults;
+    bool runs; /* the other clients wait */
+    bool stops_faults;
+    struct rf_sim_node
+            *absent; /* it stays away until back_us, whatever the other faults are; may be NULL */
+    uint64_t back_us;
+    enum { RF_SIM_DEAD, RF_SIM_FROZEN, RF_SIM_CUT_OFF, RF_SIM_ABSENCES } absence;
     uint64_t      missing; /* a bit for each row that was not acknowledged yet */
     uint64_t      took_us;
     struct rf_row rows[RF_SIM_KEYS_MAX]; /* no version: the backup lacks the key */
@@ -477,6 +482,12 @@ void rf_sim_take_last_backup(struct rf_sim *sim);
 /* --- restores.c */
 /* Fills the table and opens it. Load and faults have begun. */
 void rf_sim_play_restore(struct rf_sim *sim);
+/* After a fault or a healing: undoes what that has done for the node that is to miss the restore. */
+void rf_sim_keep_absent(struct rf_sim *sim);
+/* Some replica has answered that there is no such item. That must not be for want of a restored row. */
+void rf_sim_check_denial(struct rf_sim *sim, uint32_t key);
+/* After healing, no owner stays unfilled. */
+void rf_sim_check_filled(struct rf_sim *sim);
 /* The reply to a row of it. */
 void rf_sim_restored(struct rf_sim *sim, const struct rf_reply *reply);
 /* Now and then sends a row again after the table was opened. */

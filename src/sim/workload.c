@@ -718,6 +718,9 @@ static void check_read(struct rf_sim *sim, struct rf_sim_op *op, const struct rf
     if (found && writer_of(sim, reply->row.value, op->key) == NULL) {
         rf_sim_violation(sim, "key %u: a read returns a value that nobody wrote", op->key);
     }
+    if (!found) {
+        rf_sim_check_denial(sim, op->key);
+    }
     if (!op->strong || rf_sim_is_outlived(sim, &op->floor)) {
         return;
     }

@@ -469,6 +469,12 @@ struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op
         done->status = RF_STORE_DIFFERS;
         return rf_result(RF_OK);
     }
+    if (rf_store_op_is_unfilled(op)) {
+        store->cannot_say++;
+        done->status = RF_STORE_CANNOT_SAY;
+        done->is_refilling = true;
+        return rf_result(RF_OK);
+    }
     struct rf_result result = rf_store_op_of_partition(op)
                                   ? dispatch(store, table, op, NULL, NULL, done)
                                   : start_on_key(store, table, op, done);

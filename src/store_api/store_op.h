@@ -184,7 +184,9 @@ struct rf_read_op {
     /* The store may answer with a digest (rf_store_make_digest). */
     bool digest;
     /* It is no part of a strong read, and so marks no stamped row (store_api/stamp_memo.h). */
-    bool                  eventual;
+    bool eventual;
+    /* The replica has missed a restore of the table: CANNOT_SAY. */
+    bool                  is_unfilled;
     struct rf_store_watch watch;
 };
 
@@ -317,6 +319,8 @@ struct rf_scan_op {
     bool only_volatile;
     /* For the host: `watch` is about the key group of the token, and not about `prefix`. */
     bool watches_group;
+    /* As for a READ. */
+    bool is_unfilled;
     /* ITEMS, SUMMARIES: the keys that are gathered and watched. It needs `blob`. */
     struct rf_slice       prefix;
     struct rf_store_watch watch;
@@ -597,6 +601,13 @@ static inline const char *rf_storage_state_name(enum rf_storage_state state)
 static inline bool rf_storage_takes_values(enum rf_storage_state state)
 {
     return state == RF_STORAGE_OK || state == RF_STORAGE_BEHIND;
+}
+
+/* Must the store answer CANNOT_SAY, whatever it has? */
+static inline bool rf_store_op_is_unfilled(const struct rf_store_op *op)
+{
+    return op->kind == RF_STORE_READ ? op->as.read.is_unfilled
+                                     : op->kind == RF_STORE_SCAN && op->as.scan.is_unfilled;
 }
 
 /* Does the operation name its partition, not a token? */

@@ -8,6 +8,7 @@ import pytest
 from harness.cluster import ROOT, Cluster, until
 from harness.mishaps import launch, readiness, wait_ready, wipe
 from harness.plugins import PLUGINS, add_test_plugin, run
+from harness.settings import SHORT_DEATH
 from harness.shipped import offered_time
 from harness.tables import apply, make_table
 
@@ -151,9 +152,23 @@ def completions(cluster, lacks):
         assert [until(lambda node=node: count(node), "the key is taken").text for node in cluster.nodes] == ["1"] * 3
 
 
+def unfilled(cluster, lacks):
+    """An earlier release would return, and deny the items that it has missed. The member that is down need not be that one."""
+    first, second, _ = cluster.nodes
+    assert first.put("k", "v").ok
+    cluster.ask(first, "backup", "create", "--to", cluster.dir / "backups")
+    second.kill()
+    first.sees("n1", "n3")
+    said = cluster.ask(first, "backup", "restore", "--from", cluster.dir / "backups", "--table", "default", "--as", "beside", code=int(lacks))
+    assert names_member(said, "a node that is down") == lacks and has_table(first, "beside") != lacks, said
+    second.start()
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
          "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps, "UPDATES": updates,
          "REGIONS": regions, "COMPLETIONS": completions}
+# These wait for a death, and need other features.
+SLOW_CASES = {"UNFILLED": unfilled}
 
 
 # The settings of tables that all releases know.
@@ -172,7 +187,7 @@ def test_every_later_setting_needs_a_feature():
 
 def test_every_feature_has_a_case():
     """The second check finds a bit whose line has a form that BITS misses."""
-    assert CASES.keys() == BITS.keys()
+    assert CASES.keys() | SLOW_CASES.keys() == BITS.keys()
     assert set(re.findall(r"\bRF_FEATURE_(\w+)", (ROOT / "src/ring/features.h").read_text())) == BITS.keys()
 
 
@@ -223,6 +238,24 @@ def test_features_wait_for_the_last_member():
         launch_with(third, 0)
         third.wait_log("n3 runs an earlier release than all members, and would misread their map; upgrade it")
         assert readiness(third) != "ready"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("feature", SLOW_CASES)
+def test_one_feature_waits_for_the_last_member(feature):
+    with Cluster(settings=SHORT_DEATH, start=False) as cluster:
+        first, second, third = cluster.nodes
+        launch(first)
+        launch(second)
+        launch_with(third, sum(BITS.values()) - BITS[feature])
+        wait_ready(*cluster.nodes)
+        wait_known(cluster)
+        SLOW_CASES[feature](cluster, lacks=True)
+        third.stop()
+        third.start()
+        cluster.settle()
+        until(lambda: "upgrade_waits_for" not in first.status(), "all members have the feature")
+        SLOW_CASES[feature](cluster, lacks=False)
 
 
 def test_a_table_file_waits_for_its_feature():

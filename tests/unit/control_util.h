@@ -187,6 +187,7 @@ static inline void carry_out(struct cluster *cluster, uint32_t node, struct rf_e
         cluster->n_announced[node]++;
         break;
     case RF_FX_DIFFERS:
+    case RF_FX_ABSENT:
         break;
     case RF_FX_MOVED:
         cluster->n_moved++;

@@ -37,6 +37,7 @@ struct bench {
     char                 value[TEXT_MAX];
     enum rf_store_status answered;  /* the last answer as a replica */
     uint32_t             n_differs; /* reports that a node has another map */
+    uint32_t             n_absent;
     uint32_t             n_changed; /* notices that a watched key may have changed … */
     uint64_t             changed;   /* … the token in the last one; UINT64_MAX: any */
     char                 key[TEXT_MAX];
@@ -88,6 +89,8 @@ static inline void take_effect(struct bench *bench, const struct rf_effect *effe
              &row);
     } else if (effect->kind == RF_FX_DIFFERS) {
         bench->n_differs++;
+    } else if (effect->kind == RF_FX_ABSENT) {
+        bench->n_absent++;
     } else if (effect->kind == RF_FX_CHANGED) {
         bench->n_changed++;
         bench->changed = effect->as.changed.any ? UINT64_MAX : effect->as.changed.token;

@@ -156,9 +156,10 @@ class AsyncClient(_Methods):
         return await self._run(self._batch(table, operations, consistency, idempotency_key), _deadline(deadline))
 
     async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-                    limit: Optional[int] = None, table: Optional[str] = None, deadline: Optional[Duration] = None) -> AsyncIterator[Item]:
+                    limit: Optional[int] = None, table: Optional[str] = None,
+                    consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> AsyncIterator[Item]:
         """The items whose keys begin with `prefix`. See `Client.items`."""
-        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         due = _deadline(deadline)
         while listing.left != 0:
             for item in await self._run(self._page(listing), due):
@@ -174,9 +175,11 @@ class AsyncClient(_Methods):
             yield items
 
     async def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
+                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None,
+                   consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
         """One page of what `items` finds, and the cursor of the next one. See `Client.page`."""
-        return await self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor), _deadline(deadline))
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
+        return await self._run(self._one_page(listing, cursor), _deadline(deadline))
 
     async def delete_prefix(self, prefix: Key, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. See `Client.delete_prefix`."""

@@ -106,12 +106,14 @@ class _Listing:
     """What a listing asks for, and how far it has come."""
 
     def __init__(self, table: str, prefix: Optional[Key], values: bool, start: Optional[Key], end: Optional[Key], reverse: bool,
-                 limit: Optional[int]) -> None:
+                 limit: Optional[int], consistency: Optional[str] = None) -> None:
         if limit is not None and (not isinstance(limit, int) or limit < 0):
             raise ValueError("limit is a whole number of items, or None for all")
         keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
         self.table, self.left = table, limit
         self.params: dict[str, Any] = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None)}
+        if consistency not in (None, "strong"):  # nodes before 0.4.0 refuse the parameter
+            self.params["consistency"] = consistency
         self.needs_order = start is not None or end is not None or reverse
         self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))  # lies in the group, if the listing has one
 

@@ -171,7 +171,8 @@ class Client(_Methods):
         return self._run(self._batch(table, operations, consistency, idempotency_key), _deadline(deadline))
 
     def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-              limit: Optional[int] = None, table: Optional[str] = None, deadline: Optional[Duration] = None) -> Iterator[Item]:
+              limit: Optional[int] = None, table: Optional[str] = None,
+              consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> Iterator[Item]:
         """The items whose keys begin with `prefix`. They have their values only with `values`.
 
         Within one key group they come in the order of their keys' bytes. Any other listing has no particular order, and raises
@@ -182,8 +183,9 @@ class Client(_Methods):
             end: Only keys below this one.
             reverse: From the last key to the first.
             limit: At most so many items. Default: all.
+            consistency: "eventual" needs one replica of each key, which may have missed writes. Default: "strong".
         """
-        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         due = _deadline(deadline)
         while listing.left != 0:
             yield from self._run(self._page(listing), due)
@@ -201,9 +203,11 @@ class Client(_Methods):
             yield items
 
     def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-             limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
+             limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None,
+             consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
         """One page of what `items` finds, and the cursor of the next one. That holds for ever, also in other processes."""
-        return self._run(self._one_page(_Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit), cursor), _deadline(deadline))
+        listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
+        return self._run(self._one_page(listing, cursor), _deadline(deadline))
 
     def delete_prefix(self, prefix: Key, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay."""

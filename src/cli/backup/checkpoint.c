@@ -25,6 +25,7 @@ struct rf_backup_slice rf_checkpoint_get(const json_t *checkpoint, json_t *table
     state.done = json_is_true(json_object_get(slice, "done"));
     state.next = strtoull(rf_cli_text(slice, "next"), NULL, 16);
     state.age = rf_member_u64(slice, "age");
+    state.is_degraded = rf_is_degraded(slice);
     return state;
 }
 
@@ -34,14 +35,28 @@ bool rf_checkpoint_set(json_t *checkpoint, json_t *table, size_t partition,
     char key[KEY_SIZE], next[17];
     key_of(table, partition, key);
     snprintf(next, sizeof(next), "%016llx", (unsigned long long)state->next);
-    json_t *slice = json_pack("{sosssbsI}", "index", rf_ref_to_json(&state->index), "next", next,
-                              "done", state->done, "age", (json_int_t)state->age);
+    json_t *slice = json_pack("{sosssbsIso*}", "index", rf_ref_to_json(&state->index), "next", next,
+                              "done", state->done, "age", (json_int_t)state->age, "degraded",
+                              state->is_degraded ? json_true() : NULL);
     return json_object_set_new(json_object_get(checkpoint, "slices"), key, slice) == 0;
 }
 
 bool rf_checkpoint_save(struct rf_worker *worker, json_t *checkpoint)
 {
-    char name[RF_OBJECT_NAME];
+    char        name[RF_OBJECT_NAME];
+    const char *key = NULL;
+    json_t     *slice = NULL;
+    bool        is_degraded = false;
+    json_object_foreach (json_object_get(checkpoint, "slices"), key, slice) {
+        is_degraded = is_degraded || rf_is_degraded(slice);
+    }
+    json_object_del(checkpoint, "format");
+    json_object_del(checkpoint, "degraded");
+    if (is_degraded &&
+        json_object_update_new(checkpoint, json_pack("{sisb}", "format", RF_BACKUP_FORMAT_DEGRADED,
+                                                     "degraded", true)) != 0) {
+        return RF_FAIL_NO_MEMORY(&worker->error);
+    }
     rf_document_name(RF_CHECKPOINTS, checkpoint, name);
     json_object_set_new(checkpoint, "saved_ms", json_integer((json_int_t)rf_clock_now().wall_ms));
     return rf_document_put(&worker->repository, name, checkpoint, &worker->error);
@@ -196,7 +211,6 @@ static bool find_own(struct rf_worker *worker, json_t **checkpoint, const json_t
         if (rf_same_member(one, *checkpoint, "share")) {
             json_decref(*checkpoint);
             *checkpoint = json_incref(one);
-            json_object_del(one, "format");
             rf_notice("continuing the backup %s", rf_cli_text(one, "name"));
         }
     }

@@ -71,6 +71,7 @@ static const char *objection(const struct choice *choice, const json_t *manifest
 static bool find_newest(const struct choice *choice, const json_t *cluster,
                         struct candidate *ret_found)
 {
+    bool is_told = false;
     *ret_found = (struct candidate){0};
     for (size_t i = json_array_size(choice->manifests); i-- > 0;) {
         json_t    *manifest = json_array_get(choice->manifests, i);
@@ -78,6 +79,14 @@ static bool find_newest(const struct choice *choice, const json_t *cluster,
         enum rf_rc rc = cluster == NULL || same_cluster(manifest, cluster)
                             ? match(choice, manifest, &items)
                             : RF_NOT_FOUND;
+        if (rc == RF_OK && cluster != NULL && rf_is_degraded(manifest)) {
+            if (!is_told) {
+                rf_notice("the backup %s is passed over: it is degraded, and only --name takes it",
+                          rf_cli_text(manifest, "name"));
+            }
+            is_told = true;
+            continue;
+        }
         bool is_good = rc == RF_OK && (cluster == NULL || objection(choice, manifest) == NULL);
         if (is_good || (rc == RF_OK && ret_found->manifest == NULL)) {
             *ret_found = (struct candidate){manifest, items, .passed = ret_found->manifest};
@@ -147,6 +156,15 @@ static bool find_for_cluster(const struct choice *choice, const json_t *inventor
     return good;
 }
 
+static bool has_degraded(const json_t *manifests)
+{
+    bool has = false;
+    for (size_t i = 0; !has && i < json_array_size(manifests); i++) {
+        has = rf_is_degraded(json_array_get(manifests, i));
+    }
+    return has;
+}
+
 static json_t *choose(const struct choice *choice, const json_t *inventory)
 {
     const char      *table = choice->options->table;
@@ -165,10 +183,11 @@ static json_t *choose(const struct choice *choice, const json_t *inventory)
     }
     if (found.manifest == NULL) {
         rf_err_set(choice->error, RF_NOT_FOUND,
-                   "%s has no backup%s%s%s%s%s; see `ringfort backup ls`",
-                   choice->repository->bucket->place, table == NULL ? "" : " with a table '",
-                   table == NULL ? "" : table, table == NULL ? "" : "'",
-                   at[0] != 0 ? " that had ended by " : "", at);
+                   "%s has no %sbackup%s%s%s%s%s; see `ringfort backup ls`",
+                   choice->repository->bucket->place,
+                   inventory != NULL && has_degraded(choice->manifests) ? "whole " : "",
+                   table == NULL ? "" : " with a table '", table == NULL ? "" : table,
+                   table == NULL ? "" : "'", at[0] != 0 ? " that had ended by " : "", at);
     }
     return json_incref(found.manifest);
 }

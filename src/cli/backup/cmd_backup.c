@@ -82,6 +82,9 @@ static const struct rf_cli_option option_table[] = {
     {"at", "TIME", "the last backup that had ended by this time, as 2027-01-05T09:00:00Z",
      .take = take_at, .hint = "it takes a time with its zone, as 2027-01-05T09:00:00Z"},
     {"full", NULL, "store all items again, and build on no earlier backup", .flag = &options.full},
+    {"degraded", NULL,
+     "where too few replicas answer, take what the others have, and mark the backup",
+     .flag = &options.degraded},
     {"metrics-file", "FILE", "after a success, write its time here as Prometheus text",
      .text = &options.metrics_file},
     {"table", "NAME", "only this table; default all tables, roles and tokens",
@@ -131,8 +134,9 @@ static int run_backup_create(struct rf_cli *cli)
 
 RF_COMMAND(backup_create, .name = "backup create", .asks = RF_ANY_NODE, .run = run_backup_create,
            .options = option_table,
-           .takes = "to endpoint encryption-key name table/create exclude full metrics-file "
-                    "share bandwidth jobs retry-for",
+           .takes =
+               "to endpoint encryption-key name table/create exclude full degraded metrics-file "
+               "share bandwidth jobs retry-for",
            .help = "back up all tables, roles and tokens; stores only what has changed",
            .example = "backup create --to s3://backups/prod");
 

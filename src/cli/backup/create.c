@@ -17,6 +17,7 @@
 /* What a finished slice has. */
 struct totals {
     uint64_t units, items, bytes, stored;
+    uint64_t n_degraded; /* slices */
 };
 
 struct creation {
@@ -223,11 +224,13 @@ static json_t *describe_table(const struct creation *creation, size_t t, struct 
         all->items += totals->items;
         all->bytes += totals->bytes;
         all->stored += totals->stored;
+        all->n_degraded += state.is_degraded;
     }
-    return json_pack("{sssssssIsIso}", "name", rf_cli_text(table, "name"), "id",
+    return json_pack("{sssssssIsIsoso*}", "name", rf_cli_text(table, "name"), "id",
                      rf_cli_text(table, "id"), "definition", rf_cli_text(table, "definition"),
                      "items", (json_int_t)(all->items - before.items), "bytes",
-                     (json_int_t)(all->bytes - before.bytes), "slices", slices);
+                     (json_int_t)(all->bytes - before.bytes), "slices", slices, "degraded",
+                     all->n_degraded != before.n_degraded ? json_true() : NULL);
 }
 
 static bool store_catalog(struct rf_worker *worker, const struct creation *creation,
@@ -256,14 +259,16 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
 }
 
 /* A reader of format 1 would take a backup of some tables for a whole one, and prune those before it. */
-static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, json_t *manifest)
+static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, bool is_degraded,
+                      json_t *manifest)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    int                             format =
-        options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT : worker->repository.format;
-    json_t *scope =
-        json_pack("{sisIsb}", "format", format, "sequence",
-                  (json_int_t)rf_document_sequence(checkpoint), "selected", options->tables.n != 0);
+    int                             format = is_degraded ? RF_BACKUP_FORMAT_DEGRADED
+                                             : options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT
+                                                                                            : worker->repository.format;
+    json_t                         *scope = json_pack("{sisIsbso*}", "format", format, "sequence",
+                                                      (json_int_t)rf_document_sequence(checkpoint), "selected",
+                                                      options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL);
     return json_object_update_new(manifest, scope) == 0 || RF_FAIL_NO_MEMORY(&worker->error);
 }
 
@@ -295,7 +300,7 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
         (json_int_t)all.stored + rf_ref_size(&catalog), "uploaded_bytes", (json_int_t)uploaded,
         "catalog", rf_ref_to_json(&catalog));
     rf_document_name(RF_MANIFESTS, checkpoint, name);
-    if (!add_scope(worker, checkpoint, manifest) ||
+    if (!add_scope(worker, checkpoint, all.n_degraded != 0, manifest) ||
         !rf_repository_confirm(&worker->repository, &worker->error) ||
         !rf_document_put(&worker->repository, name, manifest, &worker->error)) {
         json_decref(manifest);
@@ -330,6 +335,8 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char
               rf_member_u64(manifest, "stored_bytes"));
     put_gauge(&text, manifest, "uploaded_bytes", "Size of those that it has added.",
               rf_member_u64(manifest, "uploaded_bytes"));
+    put_gauge(&text, manifest, "degraded", "1 if some keys are from too few replicas.",
+              rf_is_degraded(manifest));
     struct rf_durable_options options = {.mode = 0644, .is_lenient = true};
     int error = text.failed ? ENOMEM : rf_durable_replace(path, rf_buf_slice(&text), options);
     rf_buf_fini(&text);
@@ -357,6 +364,7 @@ static void report(const struct rf_pool *pool, json_t *document, bool finished)
                rf_cli_text(document, "name"), items, items == 1 ? "" : "s", tables,
                tables == 1 ? "" : "s", rf_output_size(bytes, rf_member_u64(document, "bytes")),
                rf_output_size(uploaded, rf_member_u64(document, "uploaded_bytes")));
+        rf_summary_print_degraded(document);
     }
 }
 

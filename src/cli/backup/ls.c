@@ -24,6 +24,7 @@ static json_t *describe(struct rf_worker *worker, json_t *manifest, json_t *prob
         json_array_append(names, json_object_get(json_array_get(tables, t), "name"));
     }
     json_object_set_new(summary, "table_names", names);
+    rf_summary_add_degraded(summary, catalog);
     json_decref(catalog);
     return summary;
 }
@@ -47,6 +48,7 @@ static void print_backup(json_t *backup)
            rf_cli_text(backup, "ended"), items,
            rf_output_size(size, rf_member_u64(backup, "bytes")),
            rf_output_size(uploaded, rf_member_u64(backup, "uploaded_bytes")), tables);
+    rf_summary_print_degraded(backup);
 }
 
 static void print(json_t *backups, json_t *unfinished)
@@ -68,7 +70,7 @@ static bool is_superseded(const json_t *checkpoint, const json_t *manifests)
     bool found = false;
     for (size_t i = 0; i < json_array_size(manifests) && !found; i++) {
         const json_t *manifest = json_array_get(manifests, i);
-        found = rf_same_member(manifest, checkpoint, "cluster_id") &&
+        found = rf_same_member(manifest, checkpoint, "cluster_id") && !rf_is_degraded(manifest) &&
                 rf_document_sequence(manifest) > rf_document_sequence(checkpoint) &&
                 rf_member_u64(manifest, "started_ms") > rf_member_u64(checkpoint, "saved_ms");
     }

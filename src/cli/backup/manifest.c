@@ -35,6 +35,11 @@ uint64_t rf_document_sequence(const json_t *document)
     return sequence != 0 ? sequence : rf_member_u64(document, "started_ms");
 }
 
+bool rf_is_degraded(const json_t *part)
+{
+    return json_is_true(json_object_get(part, "degraded"));
+}
+
 bool rf_manifest_is_ahead(const json_t *manifest, uint64_t now_ms)
 {
     return rf_member_u64(manifest, "ended_ms") > now_ms + CLOCKS_MS;
@@ -216,6 +221,35 @@ json_t *rf_manifest_summary(json_t *manifest)
     if (json_object_get(manifest, "ended_ms") != NULL) {
         rf_spelling_write_instant((int64_t)rf_member_u64(manifest, "ended_ms"), time);
         json_object_set_new(summary, "ended", json_string(time));
+        json_object_set_new(summary, "degraded", json_boolean(rf_is_degraded(manifest)));
     }
     return summary;
+}
+
+void rf_summary_add_degraded(json_t *summary, const json_t *catalog)
+{
+    if (catalog == NULL || !rf_is_degraded(summary)) {
+        return;
+    }
+    json_t *names = json_array(), *table = NULL;
+    size_t  t = 0;
+    json_array_foreach (json_object_get(catalog, "tables"), t, table) {
+        if (rf_is_degraded(table)) {
+            json_array_append(names, json_object_get(table, "name"));
+        }
+    }
+    json_object_set_new(summary, "degraded_tables", names);
+}
+
+void rf_summary_print_degraded(json_t *summary)
+{
+    const json_t *names = json_object_get(summary, "degraded_tables");
+    if (!rf_is_degraded(summary)) {
+        return;
+    }
+    printf("  %s is degraded: it may lack writes and deletes", rf_cli_text(summary, "name"));
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        printf("%s%s", i == 0 ? " in " : ", ", json_string_value(json_array_get(names, i)));
+    }
+    printf(", and is restored only with --name\n");
 }

@@ -29,6 +29,12 @@ json_t *rf_find_named(const json_t *list, const char *name);
 void rf_document_name(const char *folder, json_t *document, char ret_name[RF_OBJECT_NAME]);
 /* Orders backups by their starts, whatever the clocks said. */
 uint64_t rf_document_sequence(const json_t *document);
+/* Were some of its keys read from too few replicas? @param part a manifest, its summary, a table of a catalog, or a slice of a checkpoint */
+bool rf_is_degraded(const json_t *part);
+/* Adds "degraded_tables" to the summary of a backup. @param catalog NULL: they are not known */
+void rf_summary_add_degraded(json_t *summary, const json_t *catalog);
+/* Prints a line about a degraded backup, and nothing about a whole one. */
+void rf_summary_print_degraded(json_t *summary);
 /* Has it ended later than `now_ms`, by more than clocks usually differ? */
 bool rf_manifest_is_ahead(const json_t *manifest, uint64_t now_ms);
 /* Had the backup ended by the time? A time in whole seconds stands for that whole second, as `backup ls` prints it. */

@@ -19,7 +19,7 @@ struct rf_backup_options {
     int64_t     at_ms, keep_ms; /* or RF_NOT_GIVEN */
     int64_t     bandwidth;      /* bytes per second and node; 0: no limit */
     long        share, shares, jobs, retry_s, keep_last, copies;
-    bool        full, replace, dry_run;
+    bool        full, degraded, replace, dry_run;
 
     struct rf_table_names tables, excluded; /* of create */
 };

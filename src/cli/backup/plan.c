@@ -48,7 +48,8 @@ static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan
     if (interrupted[0] != 0) {
         plan->manifest = rf_manifest_named(&worker->repository, interrupted, &worker->error);
     }
-    if (plan->manifest == NULL) {
+    if (plan->manifest == NULL || rf_is_degraded(plan->manifest)) {
+        json_decref(plan->manifest);
         plan->manifest =
             rf_backup_choose(&worker->repository, options, plan->inventory, &worker->error);
     }
@@ -100,12 +101,14 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
     uint64_t now_ms = rf_member_u64(plan->inventory, "time_ms");
     uint64_t ended_ms = rf_member_u64(plan->manifest, "ended_ms");
     char     now[32], ended[32];
-    for (size_t i = 0; i < json_array_size(owners); i++) {
+    /* Later releases judge that for each table, in rf_target_check. */
+    bool needs_all = !json_is_true(json_object_get(plan->inventory, "checks_restores"));
+    for (size_t i = 0; needs_all && i < json_array_size(owners); i++) {
         json_t *owner = json_array_get(owners, i);
         if (!json_is_true(json_object_get(owner, "alive"))) {
             return RF_FAIL(
                 &worker->error, RF_QUORUM_UNAVAILABLE,
-                "a restore needs all nodes, and %s is down: start it, or take it out of the cluster",
+                "before release 0.4.0 a restore needs all nodes, and %s is down: start it, or take it out of the cluster",
                 rf_cli_text(owner, "name"));
         }
     }
@@ -343,8 +346,8 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
     bool                            loses = false;
     for (size_t t = 0; t < plan->n_targets; t++) {
         struct rf_target *target = &plan->targets[t];
-        if (!check_name(worker, plan, target, &loses) ||
-            !(rf_target_check(worker, target) || rf_fail_for_table(worker, target->name))) {
+        if (!(rf_target_check(worker, target) || rf_fail_for_table(worker, target->name)) ||
+            !check_name(worker, plan, target, &loses)) {
             return false;
         }
     }

@@ -33,7 +33,8 @@ struct rf_pool {
     int                             exit_code; /* after a failure */
     /* For the progress bar. The tasks count. */
     _Atomic uint64_t done, total, items, bytes;
-    atomic_bool      failed; /* a task of this run has */
+    atomic_bool      failed;   /* a task of this run has */
+    atomic_bool      degrades; /* with --degraded: no node could give some page whole */
 
     /* Private to pool.c. */
     pthread_mutex_t  own_lock;

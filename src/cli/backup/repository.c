@@ -298,11 +298,13 @@ enum rf_rc rf_document_get(struct rf_repository *repository, const char *name,
     json_t *document =
         json_loadb((const char *)repository->stored.data, repository->stored.size, 0, NULL);
     uint64_t format = rf_member_u64(document, "format");
-    if (format > RF_BACKUP_FORMAT) {
+    int highest = json_is_true(json_object_get(document, "degraded")) ? RF_BACKUP_FORMAT_DEGRADED
+                                                                      : RF_BACKUP_FORMAT;
+    if (format > (uint64_t)highest) {
         rf_err_set(
             error, RF_WRONG_VERSION,
             "%s/%s has the format %llu, and this release reads up to %d: use a later release",
-            bucket->place, name, (unsigned long long)format, RF_BACKUP_FORMAT);
+            bucket->place, name, (unsigned long long)format, highest);
         rc = RF_WRONG_VERSION;
     } else if (format == 0 || !take_digest(document, NULL, name)) {
         rf_err_set(error, RF_CORRUPT, "%s/%s is damaged: %s", bucket->place, name,

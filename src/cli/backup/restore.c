@@ -9,6 +9,8 @@
 #include "io/clock.h"
 #include "ring/member.h"
 
+#define LOOK_US 500000u
+
 static bool for_each_target(struct rf_worker *worker, const struct rf_restore_plan *plan,
                             bool (*step)(struct rf_worker *worker, struct rf_target *target))
 {
@@ -66,6 +68,52 @@ static bool fill(struct rf_worker *worker, const struct rf_restore_plan *plan,
                    "the catalog of the backup counts other units than its indexes have");
 }
 
+/* Adds the owners that have missed rows of the restore. Returns whether one of them is up. */
+static bool find_unfilled(const struct rf_restore_plan *plan, const json_t *inventory,
+                          json_t *names)
+{
+    json_t *all = json_object(), *one = NULL;
+    size_t  i = 0;
+    bool    is_up = false;
+    for (size_t t = 0; t < plan->n_targets; t++) {
+        json_t *table = rf_find_named(json_object_get(inventory, "tables"), plan->targets[t].name);
+        json_array_foreach (json_object_get(table, "unfilled"), i, one) {
+            json_object_set(all, json_string_value(one), one);
+        }
+    }
+    json_array_foreach (json_object_get(inventory, "owners"), i, one) {
+        if (json_object_del(all, rf_cli_text(one, "name")) == 0) {
+            json_array_append(names, json_object_get(one, "name"));
+            is_up = is_up || json_is_true(json_object_get(one, "alive"));
+        }
+    }
+    json_decref(all);
+    return is_up;
+}
+
+/* Reads may lack their quorum until the nodes that have returned are filled, so this waits for them, at most for --retry-for. The
+ * restore is done in any case. */
+static void await_fills(struct rf_worker *worker, const struct rf_restore_plan *plan,
+                        json_t *report)
+{
+    uint64_t until_us = rf_clock_now().mono_us + (uint64_t)worker->pool->options->retry_s * 1000000;
+    json_t  *names = json_array();
+    worker->client.policy.patience_s = 0;
+    for (uint32_t looks = 0;; looks++) {
+        json_t *inventory = rf_ask_inventory(worker);
+        json_array_clear(names);
+        bool waits = find_unfilled(plan, inventory, names);
+        json_decref(inventory);
+        if (!waits || rf_clock_now().mono_us >= until_us || !rf_pool_sleep(worker, LOOK_US)) {
+            break;
+        }
+        if (looks == 0) {
+            rf_notice("the tables are open; waiting for nodes that were away to copy them");
+        }
+    }
+    json_object_set_new(report, "unfilled", names);
+}
+
 static void print_names(const char *before, const json_t *names, const char *after)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -92,6 +140,9 @@ static void print(const struct rf_backup_options *options, json_t *report, bool 
         printf("%llu of the items have expired since, and were left out\n",
                (unsigned long long)rf_member_u64(report, "expired"));
     }
+    print_names(
+        "still to be filled: ", json_object_get(report, "unfilled"),
+        "\nThese nodes were away. They copy the tables by themselves, and answer no reads of them until then.\n");
     print_names("roles: ", json_object_get(report, "roles"), "\n");
     print_names("tokens: ", json_object_get(report, "tokens"),
                 "\nThese tokens work. Revoke those that were revoked after the backup.\n");
@@ -137,12 +188,16 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
     rf_notice("restoring from the backup %s of the cluster %s, which ended at %s",
               rf_cli_text(backup, "name"), rf_cli_text(backup, "cluster"),
               rf_cli_text(backup, "ended"));
+    if (rf_is_degraded(backup)) {
+        rf_notice("it is degraded: writes may be missing, and deleted items may return");
+    }
     hold_backup(worker, plan, true);
     bool good = (plan->opening || fill(worker, plan, &expired, &complete)) &&
                 (!complete || !plan->whole || rf_rights_restore(worker, plan->catalog, report)) &&
                 (!complete || for_each_target(worker, plan, rf_target_open));
     if (good && complete) {
         hold_backup(worker, plan, false);
+        await_fills(worker, plan, report);
     }
     json_object_set_new(report, "expired", json_integer((json_int_t)expired));
     json_object_set_new(report, "state", json_string(complete ? "finished" : "unfinished"));

@@ -9,6 +9,7 @@ struct walk {
     struct rf_worker *worker;
     json_t           *kept;
     uint64_t          n_wanted, n_seen;
+    const char       *reason; /* for which the wanted ones stay */
     json_t *counts; /* for each table of the cluster that needs further backups: how many it has */
 };
 
@@ -69,21 +70,30 @@ static bool visit(struct walk *walk, json_t *manifest)
     }
     bool good = walk->n_seen != 0 || (add_tables(walk, json_object_get(catalog, "tables")) &&
                                       add_tables(walk, json_object_get(catalog, "left_out")));
-    good = good && (walk->n_seen++ >= walk->n_wanted || keep(walk->kept, name, json_string(""))) &&
-           count_tables(walk, name, catalog);
+    good =
+        good &&
+        (walk->n_seen++ >= walk->n_wanted || keep(walk->kept, name, json_string(walk->reason))) &&
+        count_tables(walk, name, catalog);
     json_decref(catalog);
     return good || RF_FAIL_NO_MEMORY(&walk->worker->error);
 }
 
-static bool keep_last(struct rf_worker *worker, const json_t *of_cluster, json_t *kept)
+/* @param only_whole degraded backups do not count, so that they push out no whole one */
+static bool keep_last(struct rf_worker *worker, const json_t *of_cluster, bool only_whole,
+                      json_t *kept)
 {
     long        n = worker->pool->options->keep_last;
-    struct walk walk = {worker, kept, .n_wanted = n == 0 ? 1 : (uint64_t)n,
+    struct walk walk = {worker, kept, .n_wanted = n == 0 ? 1 : (uint64_t)n, .reason = "",
                         .counts = json_object()};
     bool        good = true;
     for (size_t i = json_array_size(of_cluster);
          good && i-- > 0 && (walk.n_seen < walk.n_wanted || json_object_size(walk.counts) != 0);) {
-        good = visit(&walk, json_array_get(of_cluster, i));
+        json_t *manifest = json_array_get(of_cluster, i);
+        if (only_whole && rf_is_degraded(manifest)) {
+            walk.reason = "later ones are degraded";
+        } else {
+            good = visit(&walk, manifest);
+        }
     }
     json_decref(walk.counts);
     return good;
@@ -103,10 +113,12 @@ bool rf_retention_choose(struct rf_worker *worker, const json_t *manifests, json
     uint64_t    now_ms = rf_clock_now().wall_ms;
     json_t     *clusters = json_object(), *of_cluster = NULL;
     const char *id = NULL;
+    bool        has_degraded = false;
     bool        good = true;
     for (size_t i = 0; good && i < json_array_size(manifests); i++) {
         json_t     *manifest = json_array_get(manifests, i);
         const char *name = rf_cli_text(manifest, "name");
+        has_degraded = has_degraded || rf_is_degraded(manifest);
         if (rf_manifest_is_ahead(manifest, now_ms)) { /* it takes no other one's place */
             good = keep(kept, name,
                         json_string("its time lies in the future, so a clock is or was wrong"));
@@ -119,7 +131,8 @@ bool rf_retention_choose(struct rf_worker *worker, const json_t *manifests, json
     }
     good = good || RF_FAIL_NO_MEMORY(&worker->error);
     json_object_foreach (clusters, id, of_cluster) {
-        good = good && keep_last(worker, of_cluster, kept);
+        good = good && keep_last(worker, of_cluster, false, kept) &&
+               (!has_degraded || keep_last(worker, of_cluster, true, kept));
     }
     json_decref(clusters);
     return good;

@@ -16,6 +16,7 @@
     30u /* each such backup leaves all outdated rows behind, so that a prune can delete them */
 #define CHANGE_NAMES (4u << 20) /* that come in one change; only a key group has more */
 #define PIECE_BYTES (4u << 20)
+#define DEGRADED "&degraded=true"
 #define SAVE_US 10000000u /* between two indexes of an unfinished slice */
 
 /* A unit that is being read. */
@@ -89,12 +90,50 @@ static bool is_page(struct rf_slice body)
     return rf_row_page_decode(body, &page);
 }
 
+static bool ask_target(struct rf_worker *worker, const char *target)
+{
+    return rf_ask(
+        worker, (struct rf_node_request){{.method = "GET", .target = target}, .is_whole = is_page});
+}
+
+/* Allows a degraded page only after all URLs have failed once, since a node that is cut off would give one without need. Releases before
+ * 0.4 refuse the parameter. @param target has room for it */
+static bool ask_degrading(struct rf_worker *worker, char *target)
+{
+    struct rf_node_client *client = &worker->client;
+    size_t                 size = strlen(target);
+    if (!atomic_load(&worker->pool->degrades)) {
+        uint32_t patience_s = client->policy.patience_s;
+        client->policy.patience_s = 0;
+        bool good = ask_target(worker, target);
+        client->policy.patience_s = patience_s;
+        if (good || client->result.status / 100 == 4 || !rf_pool_goes_on(worker)) {
+            return good;
+        }
+        atomic_store(&worker->pool->degrades, true);
+    }
+    memcpy(target + size, DEGRADED, sizeof(DEGRADED));
+    for (uint32_t i = 0; i < client->n_urls; i++) {
+        bool good = ask_target(worker, target);
+        if (good || client->result.status != 400) {
+            return good;
+        }
+        client->url_at = (client->url_at + 1) % client->n_urls;
+    }
+    static atomic_flag is_told = ATOMIC_FLAG_INIT;
+    if (!atomic_flag_test_and_set(&is_told)) {
+        rf_notice("--degraded needs a node of release 0.4.0 or later, so it has no effect");
+    }
+    target[size] = 0;
+    return ask_target(worker, target);
+}
+
 static bool ask_page(struct reading *reading, struct rf_row_page *ret_page)
 {
     struct rf_worker *worker = reading->worker;
     json_t           *table = reading->task->table;
     char              known[32] = "";
-    char              target[320 + sizeof(known) + sizeof(reading->key)];
+    char              target[320 + sizeof(known) + sizeof(reading->key) + sizeof(DEGRADED)];
     if (reading->known_ms != 0) {
         snprintf(known, sizeof(known), "&known_ms=%llu", (unsigned long long)reading->known_ms);
     }
@@ -107,8 +146,8 @@ static bool ask_page(struct reading *reading, struct rf_row_page *ret_page)
              (unsigned long long)rf_member_u64(reading->task->inventory, "partitions"),
              reading->task->partition, (unsigned long long)reading->token,
              (unsigned long long)reading->unit.last, reading->key, known);
-    if (!rf_ask(worker, (struct rf_node_request){{.method = "GET", .target = target},
-                                                 .is_whole = is_page})) {
+    if (!(worker->pool->options->degraded ? ask_degrading(worker, target)
+                                          : ask_target(worker, target))) {
         return false;
     }
     bool good = rf_row_page_decode(rf_buf_slice(&worker->client.result.body), ret_page) &&
@@ -167,6 +206,7 @@ static bool read_pages(struct reading *reading)
         atomic_fetch_add(&pool->done, steps_up_to(reached) - steps_up_to(reading->token));
         atomic_fetch_add(&pool->items, reading->unit.tally.rows - before.rows);
         atomic_fetch_add(&pool->bytes, bytes);
+        reading->task->state.is_degraded |= page.is_degraded;
         reading->token = reached;
         rf_hex_write(page.key.data, page.key.size, reading->key);
         if (is_full(reading)) {
@@ -354,10 +394,14 @@ static bool save(struct walk *walk)
     return walk->task->save(walk->worker, walk->task);
 }
 
-/* Takes over the units that an earlier run of this backup has read, as far as their objects are still there. */
+/* Takes over the units that an earlier run of this backup has read, as far as their objects are still there. Without --degraded, a
+ * degraded slice is read again. */
 static bool resume(struct walk *walk)
 {
-    const struct rf_backup_slice *state = &walk->task->state;
+    struct rf_backup_slice *state = &walk->task->state;
+    if (state->is_degraded && !walk->worker->pool->options->degraded) {
+        *state = (struct rf_backup_slice){.index = state->index, .age = state->age};
+    }
     if (!rf_index_load(&walk->worker->repository, &state->index, &walk->old,
                        &walk->worker->error)) {
         rf_notice("%s; its rows are stored again", walk->worker->error.text);

@@ -12,6 +12,7 @@ struct rf_backup_slice {
     uint64_t      next;  /* token */
     uint64_t      age;   /* how many backups it builds on */
     bool          done;
+    bool          is_degraded; /* some of its rows are from too few replicas */
 };
 
 struct rf_backup_task {

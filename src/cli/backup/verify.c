@@ -125,6 +125,7 @@ static bool verify_backups(struct rf_worker *worker, struct verification *verifi
             good = verify_tables(worker, verification, json_object_get(catalog, "tables"));
         }
         json_object_set_new(result, "intact", json_boolean(!verification->damaged));
+        rf_summary_add_degraded(result, catalog);
         json_array_insert_new(results, 0, result);
         json_decref(catalog);
     }
@@ -141,6 +142,7 @@ static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
         json_t *result = json_array_get(results, i);
         printf("backup %s is %s\n", rf_cli_text(result, "name"),
                json_is_true(json_object_get(result, "intact")) ? "intact" : "DAMAGED");
+        rf_summary_print_degraded(result);
     }
     for (size_t i = 0; i < json_array_size(problems); i++) {
         rf_notice("%s", json_string_value(json_array_get(problems, i)));

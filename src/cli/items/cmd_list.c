@@ -20,7 +20,7 @@ static struct {
     const char        *table, *key_file, *start, *end, *cursor;
     struct rf_cli_list prefixes;
     long               limit;
-    bool               reverse, values, count, readable;
+    bool               reverse, values, count, readable, eventual;
 } options;
 
 static const struct rf_cli_option option_table[] = {
@@ -40,6 +40,8 @@ static const struct rf_cli_option option_table[] = {
     {"count", NULL, "print only the number of items", .flag = &options.count, .stands_apart = true},
     {"readable", NULL, "print values that are text or JSON as they are, and only others as base64",
      .flag = &options.readable, .stands_apart = true},
+    {"eventual", NULL, "ask one replica of each key, not a quorum; it may have missed writes",
+     .flag = &options.eventual},
     {"cursor", "TEXT", "go on where an earlier run has stopped", .ascii = &options.cursor},
     {0},
 };
@@ -124,6 +126,7 @@ static void add_range(struct rf_buf *target)
     rf_target_add(target, "&start=", options.start);
     rf_target_add(target, "&end=", options.end);
     rf_target_add(target, "&reverse=", options.reverse ? "true" : NULL);
+    rf_target_add(target, "&consistency=", options.eventual ? "eventual" : NULL);
 }
 
 /* Sends a GET, and takes the bytes from `from` on off the target again. Returns the exit code; with RF_EXIT_OK *ret_root is the body, or NULL
@@ -219,7 +222,7 @@ static int run_ls(struct rf_cli *cli)
 }
 
 RF_COMMAND(ls, .name = "ls", .asks = RF_ANY_NODE, .run = run_ls, .options = option_table,
-           .takes = "table prefix start end reverse limit values count deadline",
+           .takes = "table prefix start end reverse limit values count eventual deadline",
            .help = "list the keys of a table; they are in order only within a key group",
            .example = "ls --prefix user: --values");
 
@@ -392,7 +395,10 @@ static int run_export(struct rf_cli *cli)
     rf_transfer_fini(&transfer);
     if (code != RF_EXIT_OK && cursor != NULL && fflush(stdout) == 0) {
         rf_notice("to go on%s: export --cursor %s",
-                  has_range() || options.readable ? ", with the same other options" : "", cursor);
+                  has_range() || options.readable || options.eventual
+                      ? ", with the same other options"
+                      : "",
+                  cursor);
     }
     free(cursor);
     rf_buf_fini(&target);
@@ -400,6 +406,7 @@ static int run_export(struct rf_cli *cli)
 }
 
 RF_COMMAND(export, .name = "export", .asks = RF_ANY_NODE, .run = run_export,
-           .options = option_table, .takes = "table prefix start end reverse cursor readable",
+           .options = option_table,
+           .takes = "table prefix start end reverse cursor readable eventual",
            .help = "print the items of a table, one JSON object a line",
            .example = "export --table carts > carts.ndjson");

@@ -1,6 +1,8 @@
 /* A client's request gets a slot and is started, or is refused. */
 #include "core/shard/requests.h"
 
+#define ABSENT_REPORT_US 100000u
+
 /* Why the table cannot take the request; RF_OK: it can. */
 static enum rf_rc table_refusal(const struct rf_table *table, const struct rf_client_op *op)
 {
@@ -67,7 +69,10 @@ static uint8_t quorum_of(const struct rf_slot *slot, uint32_t group)
     uint32_t                   n = slot->size.in[group];
     uint32_t                   majority = n / 2 + 1;
     if (op->kind == RF_CLIENT_RESTORE) {
-        return (uint8_t)n; /* once the table is open, a replica would refuse the row as too old */
+        return (uint8_t)n; /* but for those that excuse_unfilled takes out */
+    }
+    if (rf_op_lists_eventually(op)) {
+        return 1;
     }
     if (op->kind == RF_CLIENT_LIST) {
         return (uint8_t)(op->list.for_backup ? backup_quorum(slot->table, group, n)
@@ -88,8 +93,13 @@ static bool is_askable(const struct rf_shard *shard, uint16_t member)
     return !peer->dead && rf_circuit_passes(&peer->circuit, shard->now.mono_us);
 }
 
+static bool needs_one(const struct rf_slot *slot)
+{
+    return slot->ops == &rf_read_one_ops || rf_op_lists_eventually(&slot->op);
+}
+
 /* An eventual read leaves its region only when no copy there can answer, and other requests leave it anyhow. */
-static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot,
+static void find_owners(const struct rf_shard *shard, struct rf_slot *slot,
                         struct rf_owners *ret_owners)
 {
     const struct rf_table *table = slot->table;
@@ -98,13 +108,14 @@ static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot
         rf_view_owners(table, position, ret_owners);
         return;
     }
-    if (slot->ops == &rf_read_one_ops && !slot->looks_far && table->is_served_far) {
+    if (needs_one(slot) && !slot->looks_far && table->is_served_far) {
         rf_view_near(table, position, ret_owners);
         for (uint32_t i = 0; i < ret_owners->n; i++) {
             if (is_askable(shard, ret_owners->members[i])) {
                 return;
             }
         }
+        slot->looks_far = true;
     }
     rf_view_serving(table, position, ret_owners);
 }
@@ -113,7 +124,7 @@ static void find_owners(const struct rf_shard *shard, const struct rf_slot *slot
 static void place(const struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_owners owners;
-    bool             one = slot->ops == &rf_read_one_ops;
+    bool             one = needs_one(slot);
     find_owners(shard, slot, &owners);
     slot->n = one ? owners.n_before : owners.n;
     slot->size = (struct rf_counts){{0, 0}};
@@ -130,6 +141,29 @@ static void place(const struct rf_shard *shard, struct rf_slot *slot)
     slot->needed.in[0] = quorum_of(slot, 0);
     slot->needed.in[1] = slot->size.in[1] == 0 ? 0 : quorum_of(slot, 1);
     rf_assert(slot->needed.in[0] >= 1);
+}
+
+/* A restored row needs a majority, and every owner but those that are down and that the map names as unfilled. Once the table is open,
+ * any other one would deny the row, and refuse it as too old. */
+static void excuse_unfilled(struct rf_shard *shard, struct rf_slot *slot, struct rf_counts live)
+{
+    struct rf_counts needed = live;
+    if (2 * live.in[0] <= slot->size.in[0] ||
+        (slot->size.in[1] != 0 && 2 * live.in[1] <= slot->size.in[1])) {
+        return;
+    }
+    for (uint32_t r = 0; r < slot->n; r++) {
+        const struct rf_replica *replica = &slot->replicas[r];
+        if (replica->state == RF_REPLICA_DOWN &&
+            !rf_table_is_unfilled(slot->table, replica->node)) {
+            rf_count(&needed, replica);
+        }
+    }
+    slot->needed = needed;
+    if (!rf_reach(live, needed) && shard->now.mono_us >= shard->absent_until_us) {
+        shard->absent_until_us = shard->now.mono_us + ABSENT_REPORT_US;
+        rf_effect_add(shard->out, RF_FX_ABSENT);
+    }
 }
 
 /* Finds the replicas of the request. Returns RF_OK, or an error if too few of them are alive, respond, or can store the
@@ -160,8 +194,12 @@ static enum rf_rc fill_replicas(struct rf_shard *shard, struct rf_slot *slot)
             rf_count(&full, replica);
         }
     }
+    if (slot->op.kind == RF_CLIENT_RESTORE) {
+        excuse_unfilled(shard, slot, live);
+    }
     rf_explain_placed(shard, slot);
-    if (rf_reach(taking, slot->needed)) {
+    bool may_degrade = slot->op.kind == RF_CLIENT_LIST && slot->op.list.may_degrade;
+    if (rf_reach(taking, slot->needed) || (may_degrade && taking.in[0] != 0)) {
         return RF_OK;
     }
     bool for_space = rf_reach(rf_sum(taking, full), slot->needed);

@@ -222,6 +222,7 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
             .blob = key.blob,
             .deadline_us = slot->deadline_us,
             .eventual = eventual,
+            .is_unfilled = rf_table_is_unfilled(slot->table, shard->config.node),
             .trace = traced ? RF_TRACE_ON : RF_TRACE_OFF,
             .watch = {.wanted = slot->op.watched, .id = op->tag},
         };
@@ -272,6 +273,7 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
             .tokens = {slot->token, slot->as.list.last},
             .blob = after.blob,
             .max_bytes = page->max_bytes,
+            .is_unfilled = rf_table_is_unfilled(slot->table, shard->config.node),
             .watch = {.wanted = slot->op.watched, .id = op->tag},
             .gather = page->summaries ? RF_GATHER_SUMMARIES : RF_GATHER_ITEMS,
         };

@@ -10,6 +10,8 @@
  *
  * An answer with digests counts for a range as far as another owner has sent the same rows. So the merge needs to know nothing of them.
  *
+ * An eventual step needs one owner of each range. The others are spares, which it asks after a failure or a while.
+ *
  * The window of a range of keys is the one token of their group. In reverse, "before" and "behind" go by the order of the listing. */
 #include "base/mem.h"
 #include "core/message_check.h"
@@ -21,6 +23,8 @@
 
 #define ASKS_MAX (3u * RF_REPLICAS_MAX) /* for one event; a step of the machine has no more room */
 #define PATIENCE_US 20000u              /* with a replica for which others could stand in */
+#define SPARES_US                                                                                  \
+    100000u /* the same in an eventual step, which a slow scan should not make dearer */
 
 /* A place between rows: behind this token and key. An empty key is before all rows of the token. */
 struct place {
@@ -55,7 +59,15 @@ static uint64_t find_range(const struct rf_slot *slot, uint64_t token, struct rf
 {
     const struct rf_ring *ring = slot->view->ring;
     uint32_t              position = rf_ring_find(ring, token);
-    rf_view_serving(slot->table, position, ret_owners);
+    if (slot->op.list.is_eventual && !slot->looks_far) {
+        rf_view_near(slot->table, position, ret_owners);
+    } else {
+        rf_view_serving(slot->table, position, ret_owners);
+    }
+    if (slot->op.list.is_eventual) {
+        ret_owners->n = ret_owners->n_before;
+        memset(ret_owners->groups, RF_OWNER_BEFORE, ret_owners->n);
+    }
     return ring->tokens[position] > token ? ring->tokens[position] - 1 : UINT64_MAX;
 }
 
@@ -338,6 +350,7 @@ struct range {
     struct place     first, last;
     struct rf_owners owners;
     struct extent    extents[RF_REPLICAS_MAX];
+    struct rf_counts needed;
 };
 
 /* False: they are of no use, since the replica has other ranges. */
@@ -406,6 +419,31 @@ static struct extent find_extent(struct rf_shard *shard, struct rf_slot *slot,
     return digests.size == 0 ? whole : best;
 }
 
+/* Would it be in vain to ask the owner again? In a wide window, "cannot say" may be about another range. */
+static bool is_out(const struct rf_slot *slot, const struct rf_replica *replica)
+{
+    return replica->state == RF_REPLICA_DOWN || replica->status == RF_STORE_NO_TABLE ||
+           (replica->status == RF_STORE_CANNOT_SAY && !is_wide(slot));
+}
+
+/* Where a backup may do with less than its quorum, it needs all owners that are left. */
+static struct rf_counts count_needed(struct rf_slot *slot, const struct rf_owners *owners)
+{
+    struct rf_counts left = {{0, 0}}, needed = slot->needed;
+    for (uint32_t i = 0; slot->op.list.may_degrade && i < owners->n; i++) {
+        if (!is_out(slot, replica_of(slot, owners->members[i]))) {
+            rf_count_groups(&left, owners->groups[i]);
+        }
+    }
+    for (uint32_t group = 0; left.in[0] != 0 && group < 2; group++) {
+        if (left.in[group] < needed.in[group]) {
+            needed.in[group] = left.in[group];
+            slot->as.list.is_degraded = true;
+        }
+    }
+    return needed;
+}
+
 static void find_next_range(struct rf_shard *shard, struct rf_slot *slot, struct range *ret_range)
 {
     const struct rf_list *list = &slot->as.list;
@@ -414,6 +452,7 @@ static void find_next_range(struct rf_shard *shard, struct rf_slot *slot, struct
         list->covered, list->covered == slot->token ? slot->op.row.key : rf_slice(NULL, 0)};
     ret_range->last =
         (struct place){.token = is_wide(slot) && last < list->last ? last : list->last};
+    ret_range->needed = count_needed(slot, &ret_range->owners);
     for (uint32_t i = 0; i < ret_range->owners.n; i++) {
         ret_range->extents[i] = find_extent(shard, slot, ret_range, i);
     }
@@ -436,7 +475,7 @@ static bool is_covered(struct rf_slot *slot, const struct range *range, struct p
             rf_count_groups(&counts, range->owners.groups[i]);
         }
     }
-    return rf_reach(counts, slot->needed);
+    return rf_reach(counts, range->needed);
 }
 
 static struct rf_counts count_owners(struct rf_slot *slot, const struct range *range,
@@ -476,10 +515,16 @@ static struct place find_cut(struct rf_slot *slot, const struct range *range)
 static void lack_answers(struct rf_shard *shard, struct rf_slot *slot, const struct range *range)
 {
     if (is_wide(slot)) {
-        if (!rf_reach(rf_sum(slot->acks, count_open(slot, range)), slot->needed)) {
+        if (!rf_reach(rf_sum(slot->acks, count_open(slot, range)), range->needed)) {
             answer_client(shard, slot, range->first, RF_PAGE_BLOCKED);
         }
-    } else if (!rf_slot_start_again(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
+        return;
+    }
+    if (slot->op.list.is_eventual && slot->table->is_served_far && !slot->looks_far &&
+        !slot->may_start_again && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
+        slot->looks_far = slot->may_start_again = true; /* no copy in this region could answer */
+    }
+    if (!rf_slot_start_again(shard, slot) && !rf_slot_has(slot, RF_REPLICA_ASKED)) {
         rf_slot_reply(shard, slot, rf_read_failure(slot, slot->acks, slot->needed), NULL);
         rf_slot_release(shard, slot);
     }
@@ -516,10 +561,103 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
     slot->acks = count_owners(slot, &range, RF_REPLICA_OK);
     if (is_covered(slot, &range, anywhere, false)) {
         answer_client(shard, slot, find_cut(slot, &range), RF_PAGE_CUT);
-    } else if (rf_reach(slot->acks, slot->needed)) {
+    } else if (rf_reach(slot->acks, range.needed)) {
         lack_rows(shard, slot, &range);
     } else {
         lack_answers(shard, slot, &range);
+    }
+}
+
+/* ---- One owner of each range ---------------------------------------------------------------- */
+
+#define FIT 8u
+
+/* How well the owner suits an eventual step; below FIT, it is silent or lacks rows. A node answers with all its ranges of the window, so
+ * those of one rack are best: with a replica in each rack, they have each row once. */
+static uint32_t rate_owner(const struct rf_shard *shard, const struct rf_slot *slot,
+                           const struct rf_replica *replica, const char *rack)
+{
+    const struct rf_peer *peer = &shard->peers.list[replica->member];
+    bool                  is_self = replica->node == shard->config.node;
+    if (rf_table_is_unfilled(slot->table, replica->node)) {
+        return 1;
+    }
+    if (!is_self && (peer->broken || !rf_peer_responds(shard, peer))) {
+        return 2;
+    }
+    if (peer->storage == RF_STORAGE_BEHIND) {
+        return 3;
+    }
+    bool is_close = strcmp(slot->view->ring->members[replica->member].rack, rack) == 0;
+    return FIT + 4u * (replica->state == RF_REPLICA_UNASKED) + 2u * is_self + is_close;
+}
+
+static void call_spares(struct rf_slot *slot)
+{
+    slot->as.list.spares_at_us = 0;
+    for (uint32_t r = 0; r < slot->n; r++) {
+        if (slot->replicas[r].state == RF_REPLICA_SPARE) {
+            slot->replicas[r].state = RF_REPLICA_UNASKED;
+        }
+    }
+}
+
+/* Takes the best owner of each range from the spares. Returns whether all owners are fit. */
+static bool cover_window(const struct rf_shard *shard, struct rf_slot *slot)
+{
+    const struct rf_ring *ring = slot->view->ring;
+    uint16_t              self = rf_ring_by_node(ring, shard->config.node);
+    const char           *rack = self == RF_NO_MEMBER ? "" : ring->members[self].rack;
+    bool                  are_fit = true;
+    for (uint64_t token = slot->token;; token++) {
+        struct rf_owners   owners;
+        struct rf_replica *best = NULL;
+        uint32_t           best_rate = 0;
+        token = find_range(slot, token, &owners);
+        for (uint32_t i = 0; i < owners.n; i++) {
+            struct rf_replica *replica = replica_of(slot, owners.members[i]);
+            uint32_t           rate =
+                replica->state == RF_REPLICA_DOWN ? 0 : rate_owner(shard, slot, replica, rack);
+            are_fit = are_fit && (rate == 0 || rate >= FIT);
+            if (rate > best_rate) {
+                best = replica;
+                best_rate = rate;
+            }
+        }
+        if (best != NULL) {
+            best->state = RF_REPLICA_UNASKED;
+        }
+        if (!is_wide(slot) || token >= slot->as.list.last) {
+            return are_fit;
+        }
+    }
+}
+
+/* Leaves one owner of each range to be asked. If those are most nodes of a wide window, each value would travel several times: then all
+ * are asked, with digests. */
+static void choose_few(struct rf_shard *shard, struct rf_slot *slot)
+{
+    uint32_t n_live = 0, n_chosen = 0;
+    for (uint32_t r = 0; r < slot->n; r++) {
+        if (slot->replicas[r].state == RF_REPLICA_UNASKED) {
+            slot->replicas[r].state = RF_REPLICA_SPARE;
+            n_live++;
+        }
+    }
+    bool are_fit = cover_window(shard, slot);
+    for (uint32_t r = 0; r < slot->n; r++) {
+        n_chosen += slot->replicas[r].state == RF_REPLICA_UNASKED;
+    }
+    slot->as.list.asks_few = !is_wide(slot) || !slot->op.list.page.digests || !are_fit ||
+                             slot->table->is_served_far || 2 * n_chosen <= n_live;
+    const struct rf_replica *own = is_wide(slot) ? NULL : rf_slot_replica(slot, shard->config.node);
+    if (own != NULL && own->state == RF_REPLICA_UNASKED) {
+        return; /* as in a read, the own store is waited for */
+    }
+    if (slot->as.list.asks_few && rf_slot_wait(shard, slot, SPARES_US)) {
+        slot->as.list.spares_at_us = shard->now.mono_us + SPARES_US;
+    } else {
+        call_spares(slot);
     }
 }
 
@@ -528,7 +666,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
 /* A watched listing is read just when a write is on its way to the replicas, so their digests would differ. */
 static bool takes_digests(const struct rf_slot *slot)
 {
-    return slot->op.list.page.digests && !slot->op.watched;
+    return slot->op.list.page.digests && !slot->op.watched && !slot->as.list.asks_few;
 }
 
 static void ask(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
@@ -546,6 +684,9 @@ static void ask(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica 
 static void ask_replicas(struct rf_shard *shard, struct rf_slot *slot)
 {
     uint32_t n_asked = 0;
+    if (slot->as.list.spares_at_us != 0 && shard->now.mono_us >= slot->as.list.spares_at_us) {
+        call_spares(slot);
+    }
     for (uint32_t r = 0; r < slot->n; r++) {
         struct rf_replica *replica = &slot->replicas[r];
         if (replica->state != RF_REPLICA_UNASKED) {
@@ -610,6 +751,9 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
         widen(shard, slot, wide_last)) {
         slot->as.list.last = wide_last;
     }
+    if (slot->op.list.is_eventual) {
+        choose_few(shard, slot);
+    }
     /* A client gets the fastest quorum. To a backup, a scan saved is worth more. */
     bool spares = slot->op.list.for_backup && takes_digests(slot) && !is_wide(slot);
     if (!spares || !ask_quorum(shard, slot)) {
@@ -632,9 +776,10 @@ static bool are_items(struct rf_slice rows)
 static void on_broken(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
 {
     replica->state = RF_REPLICA_FAILED;
-    if (is_wide(slot)) {
+    if (is_wide(slot) && slot->as.list.spares_at_us == 0) {
         advance(shard, slot);
     } else {
+        call_spares(slot);
         ask_replicas(shard, slot); /* the spares, if there are any */
     }
 }

@@ -54,6 +54,7 @@ struct rf_shard {
     uint64_t view_wait_until_us; /* until then none of the slots in WAIT_VIEW can go on */
     bool     has_watched;      /* a client has watched a key; until then no RF_FX_CHANGED is made */
     uint64_t changes_until_us; /* owners may change before then */
+    uint64_t absent_until_us;  /* no further RF_FX_ABSENT before then */
     struct rf_blob       *ceiling_key;
     struct rf_rng         rng;
     struct rf_slots       slots;

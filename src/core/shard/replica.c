@@ -283,8 +283,8 @@ static struct rf_store_op *add_hint_op(struct rf_shard *shard, const struct rf_m
     return op;
 }
 
-static void set_payload(const struct rf_shard *shard, const struct rf_message *message,
-                        struct rf_store_op *op)
+static void set_payload(const struct rf_shard *shard, const struct rf_table *table,
+                        const struct rf_message *message, struct rf_store_op *op)
 {
     enum rf_trace_wish    trace = message->traced ? RF_TRACE_ON : RF_TRACE_OFF;
     struct rf_store_watch watch = {message->watched, message->link, message->request_id};
@@ -303,6 +303,7 @@ static void set_payload(const struct rf_shard *shard, const struct rf_message *m
                                 .trace = trace,
                                 .digest = message->digest,
                                 .eventual = message->mode == RF_READ_EVENTUAL,
+                                .is_unfilled = rf_table_is_unfilled(table, shard->config.node),
                                 .watch = watch};
         break;
     case RF_STORE_PREPARE:
@@ -322,6 +323,7 @@ static void set_payload(const struct rf_shard *shard, const struct rf_message *m
             .tokens = {message->token, message->token_last},
             .blob = message->row.blob,
             .max_bytes = message->max_bytes < LIST_MAX ? message->max_bytes : LIST_MAX,
+            .is_unfilled = rf_table_is_unfilled(table, shard->config.node),
             .watch = watch,
             .gather = message->digest ? RF_GATHER_SUMMARIES : RF_GATHER_ITEMS};
         rf_scan_set_keys(&op->as.scan, message->order, message->row.key, message->context);
@@ -347,7 +349,7 @@ static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_table 
     } else {
         op->token = rf_view_token(shard->view, table, message->row.key);
     }
-    set_payload(shard, message, op);
+    set_payload(shard, table, message, op);
     rf_blob_take(message->row.blob);
     return op;
 }

@@ -433,6 +433,7 @@ static bool handle(struct rf_shard *shard, const struct rf_event *event)
     case RF_EV_SEED:
     case RF_EV_REPAIR:
     case RF_EV_DIFFERS:
+    case RF_EV_ABSENT:
     case RF_EV_RATE:
     default:
         rf_unreachable();

@@ -211,7 +211,8 @@ static void name_lacking(const struct rf_slot *slot, struct rf_reply *reply)
     uint32_t n = 0;
     for (uint32_t r = 0; r < slot->n && n < RF_LACKING_MAX; r++) {
         const struct rf_replica *replica = &slot->replicas[r];
-        if (replica->state != RF_REPLICA_OK && replica->state != RF_REPLICA_UNASKED) {
+        if (replica->state != RF_REPLICA_OK && replica->state != RF_REPLICA_UNASKED &&
+            replica->state != RF_REPLICA_SPARE) {
             reply->lacking_status[n] = replica->status;
             reply->lacking[n++] = replica->node;
         }
@@ -237,6 +238,7 @@ void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
         .acked = slot->acks.in[group],
         .needed = slot->needed.in[group],
         .dot = slot->dot,
+        .is_degraded = slot->op.kind == RF_CLIENT_LIST && slot->as.list.is_degraded,
         .next = slot->op.kind != RF_CLIENT_LIST ? 0 : slot->as.list.next,
         .end = slot->op.kind != RF_CLIENT_LIST ? RF_PAGE_WINDOW : slot->as.list.end,
         .explain = slot->explain == NULL ? NULL : rf_explain_reply(shard, slot, rc),

@@ -30,6 +30,7 @@ enum rf_replica_state {
     RF_REPLICA_REPAIRED,
     RF_REPLICA_REPAIR_FAILED, /* refused, or its link broke: its answer goes on counting */
     RF_REPLICA_HINTING,       /* write: missed it; a hint is with `holder`, not yet acknowledged */
+    RF_REPLICA_SPARE,         /* an eventual listing asks it only if another one fails or is late */
 };
 
 /* Replicas of which something is true: in [0] owners before a change, in [1] owners after it. A replica can be both. While
@@ -139,13 +140,16 @@ struct rf_update {
 
 /* A step of a listing; list.c. */
 struct rf_list {
-    uint64_t         last;           /* token of the window */
-    uint64_t         covered;        /* the tokens below it have their quorum of answers */
-    uint64_t         next;           /* for struct rf_reply */
-    uint64_t         shunned;        /* see struct rf_message */
-    uint64_t         waits_until_us; /* for rows that match the digests; 0: it has not had to */
+    uint64_t last;           /* token of the window */
+    uint64_t covered;        /* the tokens below it have their quorum of answers */
+    uint64_t next;           /* for struct rf_reply */
+    uint64_t shunned;        /* see struct rf_message */
+    uint64_t waits_until_us; /* for rows that match the digests; 0: it has not had to */
+    uint64_t spares_at_us;   /* an eventual step asks all owners from then on; 0: it has done so */
     enum rf_page_end end;
-    uint16_t         sender; /* member, of a narrow window */
+    uint16_t         sender;      /* member, of a narrow window */
+    bool             asks_few;    /* it began with one owner of each range */
+    bool             is_degraded; /* for struct rf_reply */
 };
 
 enum rf_round { RF_ROUND_PREPARING, RF_ROUND_ACCEPTING, RF_ROUND_RESTING };

@@ -113,6 +113,8 @@ static const struct rf_field fields[] = {
      "At the first position, only keys behind this one. In hex, from the page before."},
     {"known_ms", "{\"type\":\"integer\",\"minimum\":0}",
      "Items with a timestamp before this one come as hashes. Default: none does."},
+    {"degraded", YES_NO,
+     "Where too few replicas are left, read those that are. The page says if that has happened."},
     {"table_id", HEX64, "From the inventory. 404 if the table was dropped and made again."},
     {"cluster_id", HEX64, "From the inventory. 409 if this node is of another cluster."},
     {"partitions", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":256}",
@@ -134,6 +136,9 @@ static const struct {
     const char     *id;
     struct rf_field field;
 } variants[] = {
+    {"consistency:listing",
+     {"consistency", "{\"type\":\"string\",\"enum\":[\"eventual\",\"strong\"]}",
+      "`eventual` needs only one replica of each key, and may miss writes and deletes. Default, and with `wait`: `strong`."}},
     {"wait:change",
      {"wait", "{\"type\":\"string\",\"pattern\":\"^[0-9.]+ *[A-Za-z]\"}",
       "A time from `1ms` to `999s`: while the item or listing is as `after` says, the answer waits for a change. 304: "

@@ -28,6 +28,8 @@ bool rf_pager_prepare(struct rf_item_op *op)
     step.table = pager->table;
     step.watched = pager->watched;
     step.list.for_backup = pager->for_backup;
+    step.list.may_degrade = pager->may_degrade;
+    step.list.is_eventual = pager->is_eventual;
     rf_exchange_replace(op, &step);
     rf_blob_drop(step.row.blob);
     return true;

@@ -24,7 +24,7 @@ struct rf_page_writer {
 struct rf_pager {
     const struct rf_page_writer *writer;
     uint64_t                     table;
-    bool                         for_backup;
+    bool                         for_backup, may_degrade, is_eventual; /* as in struct rf_list_op */
     bool               watched; /* the client waits for a change, so time does not end its page */
     struct rf_listing  at;
     struct rf_list_key key, low, high; /* as for rf_listing_op */

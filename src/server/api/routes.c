@@ -205,7 +205,7 @@ static const struct rf_route list[] = {
          "may have fewer items than `limit`, also none. With `Accept: application/x-ndjson` each line is an item, and the "
          "last one has the cursor. With `wait`, all items must fit on the page, which then has a `version`. "
          "An ordered listing with a `limit` waits for a change of its first page instead.",
-     .query = "limit cursor prefix start end reverse values wait:change after",
+     .query = "limit cursor prefix start end reverse values consistency:listing wait:change after",
      .answer = "{\"items\":[{\"key\":\"user:123\",\"timestamp\":1713400000000," VERSION
                "}],\"cursor\":\"0403a1b2c3d4e5f60718\"}",
      .errors = list_errors},
@@ -557,14 +557,15 @@ static const struct rf_route list[] = {
      rf_api_rows_read, .id = "readRows", .summary = "A page of a table's items, as they are stored",
      .text = "For `ringfort backup create`. The pages of a partition have every write that a write "
              "quorum acknowledged before they were read. The format of backups describes them.",
-     .query = "partition first_token last_token behind_key table_id cluster_id partitions known_ms",
+     .query =
+         "partition first_token last_token behind_key table_id cluster_id partitions known_ms degraded",
      .errors = of_rows},
     {RF_HTTP_POST, "/admin/v1/tables/{name}/rows", RF_RIGHT_ADMIN, RF_CLASS_ROWS, JSON,
      rf_api_rows_write, .id = "restoreRows", .shape = "RowsStored",
      .summary = "Store items in a table that is being restored",
      .text =
          "For `ringfort backup restore`. The body has up to 2000 encoded items, which keep their "
-         "versions. The answer comes when all replicas have them.",
+         "versions. The answer comes when all live replicas have them, and at least a majority.",
      .query = "restore!", .body = RAW, .example = "ROWS", .answer = "{\"stored\":1000}",
      .errors = of_restore},
     {RF_HTTP_GET, "/admin/v1/snapshots", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_snapshot_list,

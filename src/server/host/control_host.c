@@ -413,6 +413,7 @@ static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
     case RF_FX_REPLY:
     case RF_FX_CHANGED:
     case RF_FX_DIFFERS:
+    case RF_FX_ABSENT:
     default:
         rf_unreachable();
     }

@@ -293,6 +293,7 @@ static void do_effect(struct rf_shard_host *host, struct rf_effect *effect)
         server->client_ops->changed(host, effect->as.changed.token, effect->as.changed.any);
         break;
     case RF_FX_DIFFERS:
+    case RF_FX_ABSENT:
         event = rf_event_for_others(effect);
         rf_shard_host_send_event(&host->base, server->n_shards, &event);
         break;

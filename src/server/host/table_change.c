@@ -10,6 +10,7 @@
 #include "server/host/control_host.h"
 #include "server/host/region_change.h"
 #include "server/host/releases.h"
+#include "server/host/restore_check.h"
 
 /* A member that is silent for so long counts as one that is down: it gets the table later, and health tells if it cannot serve it. */
 #define ROUND_US 5000000u
@@ -235,6 +236,8 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
                           rf_region_blocks_step(host, &def->config, ret_why))) ||
                         !is_readable(host, def, "the definition", ret_why) ||
                         rf_region_lacks_room(host, &def->config, ret_why) ||
+                        (def->is_restoring && rf_catalog_find(catalog, entry->name) == NULL &&
+                         rf_restore_lacks_nodes(host, def, ret_why)) ||
                         !is_served(change, &def->config, n_owners, ret_why))) {
         rf_blob_drop(ret_command->entry.blob);
         ret_command->entry = (struct rf_map_entry){0};

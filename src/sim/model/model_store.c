@@ -633,6 +633,9 @@ static struct rf_result submit(void *argument, struct rf_store_op *op,
     if ((op->layout != 0 && op->layout != store->layout) ||
         (is_paxos && rf_paxos_differs(&op->as.paxos, store->has_completions))) {
         done.status = RF_STORE_DIFFERS;
+    } else if (rf_store_op_is_unfilled(op)) {
+        done.status = RF_STORE_CANNOT_SAY;
+        done.is_refilling = true;
     } else {
         result = dispatch(store, op, &done);
     }

@@ -30,6 +30,7 @@ type call struct {
 	TTL, Timeout                                float64
 	Wait, Deadline                              *float64
 	Once, Reverse                               bool
+	Consistency                                 ringfort.Consistency
 	Settings                                    object
 }
 
@@ -126,7 +127,7 @@ func watch(ctx context.Context, store *ringfort.Client, c call) (seen []any, err
 }
 
 func list(ctx context.Context, store *ringfort.Client, c call) (any, error) {
-	options, keys := &ringfort.ListOptions{Prefix: c.Prefix, Limit: c.Limit, Cursor: c.Cursor, Reverse: c.Reverse}, []string{}
+	options, keys := &ringfort.ListOptions{Prefix: c.Prefix, Limit: c.Limit, Cursor: c.Cursor, Reverse: c.Reverse, Consistency: c.Consistency}, []string{}
 	if c.Call == "items" {
 		err := store.Items(ctx, options, func(item *ringfort.Item) error { keys = append(keys, item.Key); return nil })
 		return keys, err

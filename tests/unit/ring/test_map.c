@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "ring/map_tables.h"
+#include "ring/map_unfilled.h"
 #include "ring/map_voters.h"
 
 static struct rf_map_member member(uint64_t id, const char *name)
@@ -490,6 +491,36 @@ static void a_restore_has_room_for_all_tables(void **state)
     rf_map_fini(&map);
 }
 
+/* The kept map has the owners n1 to n3, of which n1 and n3 have missed the restore of the table t. */
+static void unfilled_owners(void **state)
+{
+    (void)state;
+    struct rf_map map = {0};
+    uint8_t       bytes[512];
+    FILE         *file = fopen("tests/stored/map-7", "rbe");
+    assert_non_null(file);
+    size_t size = fread(bytes, 1, sizeof(bytes), file);
+    assert_int_equal(0, fclose(file));
+    for (size_t cut = 0; cut < size; cut++) {
+        assert_int_equal(RF_CORRUPT, rf_map_decode(rf_slice(bytes, cut), &map).rc);
+    }
+    assert_rc_ok(rf_map_decode(rf_slice(bytes, size), &map));
+    uint64_t digest = rf_map_digest(&map), definition = rf_map_table_digest(&map, "t");
+    assert_true(rf_map_set_unfilled(&map, "t", 2 << 8, true) &&
+                rf_map_set_unfilled(&map, "t", 1 << 8, false));
+    assert_true(digest != rf_map_digest(&map) && definition == rf_map_table_digest(&map, "t"));
+    did(&map, rf_map_define(&map, "t", rf_slice_str("other"), false));
+    assert_int_equal(2, rf_map_n_unfilled(&map));
+    map.members[2].state = RF_MEMBER_LEFT;
+    assert_true(rf_map_prune_unfilled(&map));
+    for (uint64_t id = 1; id <= 3; id++) {
+        assert_int_equal(id == 2, rf_unfilled_has(map.tables[0].unfilled, id << 8));
+    }
+    did(&map, rf_map_drop(&map, "t"));
+    assert_int_equal(0, rf_map_n_unfilled(&map));
+    rf_map_fini(&map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -505,6 +536,7 @@ int main(void)
         cmocka_unit_test(silent_members_can_go_on),
         cmocka_unit_test(wrong_maps_are_refused),
         cmocka_unit_test(tables_change_in_steps),
+        cmocka_unit_test(unfilled_owners),
         cmocka_unit_test(names_of_dropped_tables),
         cmocka_unit_test(a_restore_has_room_for_all_tables),
     };

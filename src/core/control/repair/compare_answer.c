@@ -735,7 +735,8 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     if (!rf_ok(rf_compare_body_decode(message->body, &body))) {
         return;
     }
-    bool off = control->repair.paused || control->config.repair_interval_us == 0;
+    bool off = control->repair.paused || control->config.repair_interval_us == 0 ||
+               rf_repair_awaits_fill(control, body.table, message->from);
     bool rebuilds =
         copies(&body) || body.kind == RF_COMPARE_LOST || body.kind == RF_COMPARE_RESTORED;
     if (compare == NULL || (off && !rebuilds) ||

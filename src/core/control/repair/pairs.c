@@ -403,3 +403,10 @@ void rf_pairs_check(const struct rf_control *control)
         rf_assert(!pair->full || pair->full_next < pair->status.ranges);
     }
 }
+
+bool rf_repair_awaits_fill(const struct rf_control *control, uint64_t table, uint64_t partner)
+{
+    const struct rf_table *found = rf_view_table_by_id(control->view, table);
+    return found != NULL && (rf_table_is_unfilled(found, partner) ||
+                             rf_table_is_unfilled(found, control->config.self.node));
+}

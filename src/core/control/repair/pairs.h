@@ -116,5 +116,7 @@ void rf_repair_charge(struct rf_control *control, uint64_t bytes);
  * @param was_away this node may have missed writes: it compares new pairs at once, also those that the partner asks for otherwise */
 void rf_pairs_update(struct rf_control *control, bool was_away);
 void rf_pairs_check(const struct rf_control *control);
+/* Is this node or the partner an unfilled owner? They are not compared then, so that no delete is purged during its copy. */
+bool rf_repair_awaits_fill(const struct rf_control *control, uint64_t table, uint64_t partner);
 
 #endif

@@ -392,6 +392,7 @@ static bool can_ask(struct rf_control *control, const struct rf_repair_pair *pai
 {
     uint64_t partner = pair->status.partner;
     bool     asks = partner == 0 || control->config.self.node < partner || pair->wanted;
+    asks = asks && !rf_repair_awaits_fill(control, pair->status.table, partner);
     return ((asks && rf_members_is_reachable(&control->members, partner)) ||
             wants_marks(control, pair)) &&
            !is_restoring(control, pair->status.table);

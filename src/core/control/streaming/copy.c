@@ -60,13 +60,15 @@ static bool copies_siblings(const struct rf_control *control, const struct rf_co
            rf_view_table_by_id(control->view, copy->work.table)->keeps_siblings;
 }
 
-/* Deletes up to this version may be forgotten; 0: none. A restore brings old rows that the partners may not have yet, and no deletes. */
+/* Deletes up to this version may be forgotten; 0: none. A restore brings old rows that the partners may not have yet, and no deletes.
+ * Nor is a delete purged beside an unfilled owner, but a volatile engine forgets it in a crash. */
 static uint64_t forgotten_up_to(const struct rf_control *control, const struct rf_copy *copy)
 {
     const struct rf_table *table = rf_view_table_by_id(control->view, copy->work.table);
-    uint64_t               grace_ms = table->restoring ? 0 : table->tombstone_grace_ms;
-    uint64_t               now_ms = rf_clock_agreed_ms(&control->clock_watch.verdict, control->now);
-    uint64_t               floor =
+    bool     keeps_all = table->restoring || (copy->sources.has_unfilled && !table->is_volatile);
+    uint64_t grace_ms = keeps_all ? 0 : table->tombstone_grace_ms;
+    uint64_t now_ms = rf_clock_agreed_ms(&control->clock_watch.verdict, control->now);
+    uint64_t floor =
         grace_ms == 0 || now_ms <= grace_ms ? 0 : rf_hlc_make(now_ms - grace_ms, 0) - 1;
     uint64_t lost_ms = (control->now.mono_us - copy->work.outdated_us) / 1000;
     if (copy->work.outdated_us != 0 && lost_ms < grace_ms && lost_ms < now_ms) {
@@ -573,7 +575,9 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
     bool skips = copy->work.of_volatile && !copy->work.moves;
     rf_sources_init(&copy->sources, control->view, table, &chosen,
                     (struct rf_sources_for){copy->work.owns, copy->work.moves, copy->work.records,
-                                            skips ? &control->members : NULL});
+                                            copy->work.fills, skips ? &control->members : NULL});
+    copy->sources.has_unfilled |=
+        copy->work.owns && rf_table_is_unfilled(table, control->config.self.node);
     copy->share = copy->work.share;
     return true;
 }

@@ -322,6 +322,13 @@ static void update_own(struct rf_control *control, struct rf_move_report *report
     }
     report->rate = report->ended ? 0 : move->rate;
     describe(control, report->why, &report->blocked);
+    /* Beside an unfilled owner no row counts as forgotten, so it must get no range whose deletes were purged. */
+    if (report->ended && rf_rebuild_is_unfilled(control)) {
+        static const char why[] =
+            "it still copies a restored table; see `ringfort repair status` there";
+        report->ended = false;
+        memcpy(report->why, why, sizeof(why));
+    }
 }
 
 /* The live owners with the smallest ids, ascending. Returns their number. */

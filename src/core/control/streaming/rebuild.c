@@ -11,6 +11,7 @@
 #define SETTLE_US (4u * RF_SECOND_US) /* twice the time that a write may take */
 #define RETRY_US (5u * RF_SECOND_US)  /* after a try that could not end */
 #define TELL_US (5u * RF_SECOND_US)   /* for a partner to forget something */
+#define FILL_US (RF_SECOND_US / 2)    /* between two looks of an unfilled owner */
 #define GATHER_US                                                                                  \
     (RF_SECOND_US / 4) /* after a try to gather: restored nodes start one after another */
 
@@ -37,6 +38,14 @@ static void give_up(struct rf_control *control, uint64_t partner, const char *wh
     rebuild->stalled_us = rebuild->why == NULL ? control->now.mono_us : rebuild->stalled_us;
     rebuild->why = why;
     rebuild->next_us = control->now.mono_us + RETRY_US;
+}
+
+static void succeed(struct rf_rebuild *rebuild)
+{
+    rebuild->busy = false;
+    rebuild->why = NULL;
+    rebuild->waits_for = 0;
+    rebuild->next_us = 0; /* the next loss */
 }
 
 static const struct rf_table *table_of(const struct rf_control *control, uint64_t id)
@@ -117,10 +126,7 @@ static void ended(struct rf_control *control, struct rf_survey *survey)
             return;
         }
     }
-    rebuild->busy = false;
-    rebuild->why = NULL;
-    rebuild->waits_for = 0;
-    rebuild->next_us = 0; /* the next loss */
+    succeed(rebuild);
 }
 
 static void end_loss(struct rf_control *control, const struct rf_loss *loss)
@@ -180,6 +186,104 @@ static void copied(struct rf_control *control, struct rf_copy *copy, const char 
     } else {
         end_loss(control, &control->rebuild.now.loss);
     }
+}
+
+/* ---- Filling after a restore ----------------------------------------------------------------- */
+
+/* While the table is restoring, the node might miss further rows after its copy. */
+static bool must_fill(const struct rf_control *control, const struct rf_table *table)
+{
+    return table != NULL && !table->restoring &&
+           rf_table_is_unfilled(table, control->config.self.node);
+}
+
+static uint32_t count_fills(const struct rf_control *control)
+{
+    uint32_t n = 0;
+    for (uint32_t t = 0; t < control->view->n_tables; t++) {
+        n += must_fill(control, &control->view->tables[t]);
+    }
+    return n;
+}
+
+bool rf_rebuild_is_unfilled(const struct rf_control *control)
+{
+    return count_fills(control) != 0;
+}
+
+/* @param ret_parts count_fills of them */
+static void list_fills(const struct rf_control *control, struct rf_lost_part *ret_parts)
+{
+    for (uint32_t t = 0; t < control->view->n_tables; t++) {
+        const struct rf_table *table = &control->view->tables[t];
+        if (must_fill(control, table)) {
+            *ret_parts++ = (struct rf_lost_part){.partition = RF_UNFILLED_PART,
+                                                 .loss = {.table = table->id,
+                                                          .id = table->id,
+                                                          .span = {0, UINT64_MAX},
+                                                          .of_volatile = table->is_volatile}};
+        }
+    }
+}
+
+static void filled(struct rf_control *control, struct rf_copy *copy, const char *why)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    if (why != NULL) {
+        give_up(control, copy->waits_for, why);
+        if (copy->n_chunks == 0) { /* the partners may just be getting the map */
+            rebuild->next_us = control->now.mono_us + FILL_US;
+        }
+        return;
+    }
+    rebuild->losses[rebuild->turn].is_filled = true;
+    rebuild->n_done++;
+    succeed(rebuild);
+}
+
+/* The node has no marks that partners would have to forget. Ranges that it is getting come with their step, which begins again when
+ * the table opens. */
+static void fill(struct rf_control *control)
+{
+    struct rf_rebuild  *rebuild = &control->rebuild;
+    struct rf_range     range;
+    struct rf_copy_work work = {.table = rebuild->now.loss.table,
+                                .ranges = ranges_of(control),
+                                .span = rebuild->now.loss.span,
+                                .moves = true,
+                                .owns = true,
+                                .fills = true,
+                                .of_volatile = rebuild->now.loss.of_volatile};
+    if (table_of(control, work.table)->side[0].serving == NULL) {
+        give_up(control, 0, "this node cannot place a restored table");
+        return;
+    }
+    for (struct rf_slice ranges = work.ranges; rf_ranges_next(&ranges, &range);) {
+        rebuild->width += (range.last - range.first) >> 20;
+    }
+    rebuild->copy.accepted = rebuild->now.accepted;
+    rebuild->began_us = control->now.mono_us;
+    rf_copy_begin(control, &rebuild->copy, &work, filled);
+}
+
+/* Repeats until the map has it. */
+static void report_fills(struct rf_control *control)
+{
+    struct rf_rebuild *rebuild = &control->rebuild;
+    struct rf_buf      tables = {0};
+    for (uint32_t i = 0; i < rebuild->n_losses; i++) {
+        if (rebuild->losses[i].is_filled &&
+            must_fill(control, table_of(control, rebuild->losses[i].loss.table))) {
+            rf_put_u64(&tables, rebuild->losses[i].loss.table);
+        }
+        if (rebuild->losses[i].partition == RF_UNFILLED_PART) {
+            rebuild->next_us = control->now.mono_us + FILL_US;
+        }
+    }
+    if (tables.size != 0) {
+        rf_unfilled_report(control, rf_buf_slice(&tables));
+    }
+    rf_buf_fini(&tables);
 }
 
 /* ---- Telling the partners -------------------------------------------------------------------- */
@@ -289,6 +393,10 @@ static void start(struct rf_control *control, const struct rf_lost_part *part)
     rebuild->n_judged = 0;
     rebuild->partner = 0;
     rebuild->width = 0;
+    if (part->partition == RF_UNFILLED_PART) {
+        fill(control);
+        return;
+    }
     rebuild->copy.talk.survey.share = share_of(control);
     rf_buf_clear(&rebuild->partners);
     if (part->loss.max_hlc == RF_LOSS_RESTORED) {
@@ -357,23 +465,31 @@ static const struct rf_lost_part *find_known(const struct rf_rebuild   *rebuild,
 static void take_losses(struct rf_control *control, struct rf_slice found)
 {
     struct rf_rebuild   *rebuild = &control->rebuild;
-    uint32_t             n = (uint32_t)(found.size / (RF_LOSS_SIZE + 4));
+    uint32_t             n_stored = (uint32_t)(found.size / (RF_LOSS_SIZE + 4));
+    uint32_t             n = n_stored + count_fills(control);
     uint32_t             at = 0;
     struct rf_lost_part *list = n == 0 ? NULL : RF_NEW_ARRAY(struct rf_lost_part, n);
     rf_assert(found.size % (RF_LOSS_SIZE + 4) == 0);
     if (n != 0 && list == NULL) {
         return; /* the next look */
     }
-    for (uint32_t i = 0; i < n; i++) {
+    for (uint32_t i = 0; i < n_stored; i++) {
         const uint8_t *from = found.data + (size_t)i * (RF_LOSS_SIZE + 4);
         list[i].partition = (uint32_t)rf_load_le(from, 4);
         list[i].loss = rf_loss_at(rf_slice(from + 4, RF_LOSS_SIZE), 0);
+    }
+    if (n != n_stored) {
+        list_fills(control, list + n_stored);
+    }
+    for (uint32_t i = 0; i < n; i++) {
         const struct rf_lost_part *known = find_known(rebuild, &list[i], &at);
-        uint64_t settle_us = list[i].loss.max_hlc == RF_LOSS_RESTORED ? 0 : SETTLE_US;
+        uint64_t                   settle_us =
+            list[i].loss.max_hlc == RF_LOSS_RESTORED || i >= n_stored ? 0 : SETTLE_US;
         list[i].ready_us = known == NULL ? control->now.mono_us + settle_us : known->ready_us;
         list[i].doubtful = known != NULL && known->doubtful;
         list[i].needs_other_region = known != NULL && known->needs_other_region;
         list[i].accepted = known != NULL && known->accepted;
+        list[i].is_filled = known != NULL && known->is_filled;
     }
     rf_mem_free(rebuild->losses);
     rebuild->losses = list;
@@ -398,6 +514,7 @@ static void looked(struct rf_control *control, struct rf_survey *survey)
         return;
     }
     take_losses(control, rf_buf_slice(&survey->found));
+    report_fills(control);
     if (rebuild->n_losses == 0) {
         rebuild->why = NULL;
         rebuild->waits_for = 0;
@@ -406,7 +523,7 @@ static void looked(struct rf_control *control, struct rf_survey *survey)
         uint32_t                   at = (rebuild->turn + 1 + i) % rebuild->n_losses;
         const struct rf_lost_part *part = &rebuild->losses[at];
         bool is_due = part->ready_us <= control->now.mono_us && (part->accepted || !part->doubtful);
-        if (is_due && table_of(control, part->loss.table) != NULL) {
+        if (is_due && !part->is_filled && table_of(control, part->loss.table) != NULL) {
             rebuild->turn = at;
             start(control, part);
             return;
@@ -436,6 +553,11 @@ void rf_rebuild_run(struct rf_control *control)
     struct rf_rebuild *rebuild = &control->rebuild;
     if (!is_on(control) || control->out->max - control->out->n < RF_EFFECTS_MIN / 2) {
         return;
+    }
+    if (rebuild->copy.busy && rebuild->copy.work.fills &&
+        !must_fill(control, table_of(control, rebuild->copy.work.table))) {
+        rf_rebuild_reset(
+            control); /* the report of an earlier run has arrived, so deletes may be purged */
     }
     if (rebuild->copy.busy || rebuild->copy.talk.used) {
         rf_copy_run(control, &rebuild->copy);

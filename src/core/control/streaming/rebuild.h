@@ -4,6 +4,9 @@
 
 #include "core/control/streaming/gather.h"
 
+/* The partition of a loss that the map records, and not the store: this node is an unfilled owner of the whole table. */
+#define RF_UNFILLED_PART UINT32_MAX
+
 struct rf_lost_part {
     uint32_t       partition;
     struct rf_loss loss;
@@ -13,6 +16,7 @@ struct rf_lost_part {
     bool doubtful; /* its rows are gathered, but some may have been in no snapshot */
     /* Too many partners in this region have lost rows as well, and another region is whole. */
     bool needs_other_region;
+    bool is_filled; /* RF_UNFILLED_PART: the copy is done, and the map does not say so yet */
 };
 
 struct rf_rebuild {
@@ -45,6 +49,8 @@ void rf_rebuild_run(struct rf_control *control); /* at the end of every step */
 void rf_rebuild_reset(struct rf_control *control);
 /* May this node, or one that is bootstrapping, still need unowned rows of other members? */
 bool rf_rebuild_misses_rows(const struct rf_control *control);
+/* Is this node an unfilled owner of a table that is open? */
+bool rf_rebuild_is_unfilled(const struct rf_control *control);
 /* An operator accepts that the losses known so far may not come back. False: at most volatile engines had any.
  * @param table 0: of all tables */
 bool     rf_rebuild_accept(struct rf_control *control, uint64_t table);

@@ -21,6 +21,10 @@ static uint8_t count_needed(const struct rf_table *table, uint32_t set, uint32_t
     if (rf_regions_are_apart(&table->side[0].regions) && set < table->side[0].regions.n) {
         quorum = table->side[0].regions.copies[set] / 2u + 1;
     }
+    if ((table->restoring || table->unfilled != NULL) && quorum > owners / 2 + 1 &&
+        table->side[0].regions.n == 0) {
+        quorum = owners / 2 + 1; /* a restored row may be on no more */
+    }
     /* When a global table has lost most of its copies with a region, any one of the others may have the last of a write. */
     bool is_remnant = table->side[0].regions.n != 0 &&
                       table->side[0].regions.scope == RF_QUORUM_GLOBAL && owners < quorum;
@@ -46,6 +50,22 @@ bool rf_sources_can_skip(struct rf_members *members, const struct rf_view *view,
            !rf_members_is_reachable(members, partner);
 }
 
+/* A filled owner has all restored rows. Without one, each is on a majority of all owners, this node included, unless a region was
+ * given up. */
+static void need_for_fill(struct rf_sources *sources, const struct rf_table *table)
+{
+    const struct rf_side *side = &table->side[0];
+    bool                  is_remnant = false;
+    for (uint32_t r = 0; r < side->regions.n; r++) {
+        is_remnant = is_remnant || side->all.in_region[r] < side->regions.copies[r];
+    }
+    for (uint32_t i = 0; i < sources->n; i++) {
+        sources->sets[i] = 0;
+        sources->suffices[i] = !rf_table_is_unfilled(table, sources->nodes[i]);
+    }
+    sources->needed[0] = is_remnant || sources->n == 1 ? sources->n : sources->n / 2;
+}
+
 void rf_sources_init(struct rf_sources *sources, const struct rf_view *view,
                      const struct rf_table *table, const struct rf_range *range,
                      struct rf_sources_for work)
@@ -56,6 +76,7 @@ void rf_sources_init(struct rf_sources *sources, const struct rf_view *view,
     for (uint32_t far = 0; far < 2; far++) {
         for (uint32_t i = 0; i < range->n_partners; i++) {
             uint64_t region = region_of(ring, range->partners[i]);
+            sources->has_unfilled |= rf_table_is_unfilled(table, range->partners[i]);
             if (work.skips_among != NULL &&
                 rf_sources_can_skip(work.skips_among, view, table, range->partners[i])) {
                 sources->is_partial = true;
@@ -65,6 +86,10 @@ void rf_sources_init(struct rf_sources *sources, const struct rf_view *view,
             }
         }
         sources->n_near = sources->n_near == 0 ? sources->n : sources->n_near;
+    }
+    if (work.fills) {
+        need_for_fill(sources, table);
+        return;
     }
     for (uint32_t set = 0; set <= RF_REGIONS_MAX; set++) {
         struct rf_sources_for there = work;
@@ -119,7 +144,8 @@ void rf_sources_note_given(struct rf_sources *sources, uint64_t node)
 {
     if (rf_sources_want(sources, node)) {
         uint32_t at = find(sources, node);
-        sources->lacking[sources->sets[at]]--;
+        uint8_t *lacking = &sources->lacking[sources->sets[at]];
+        *lacking = sources->suffices[at] ? 0 : (uint8_t)(*lacking - 1);
         sources->n_far_given = (uint8_t)(sources->n_far_given + (at >= sources->n_near));
     }
 }

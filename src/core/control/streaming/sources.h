@@ -10,9 +10,11 @@ struct rf_sources {
     uint64_t nodes[RF_REPLICAS_MAX]; /* those in this node's region first */
     uint8_t sets[RF_REPLICAS_MAX]; /* of each: the place of its region; 0 if the table is one set */
     uint8_t n;
-    uint8_t n_near;     /* that take turns at sending the rows */
-    uint8_t sender;     /* of this chunk */
-    bool    is_partial; /* partners in other regions are left out */
+    uint8_t n_near;                 /* that take turns at sending the rows */
+    uint8_t sender;                 /* of this chunk */
+    bool    is_partial;             /* partners in other regions are left out */
+    bool    has_unfilled;           /* an owner of the ranges has missed a restore */
+    bool suffices[RF_REPLICAS_MAX]; /* of each: no other one is needed once it has given its rows */
     /* Partners of other regions that have given this chunk, as far as they were needed. */
     uint8_t n_far_given;
     /* By set, with one more for nodes outside all of them: how many must give a chunk, and how many of these have not yet. */
@@ -21,7 +23,7 @@ struct rf_sources {
 
 /* As in struct rf_copy_work. */
 struct rf_sources_for {
-    bool owns, moves, records;
+    bool owns, moves, records, fills;
     /* Not NULL: partners are left out for which rf_sources_can_skip holds among these members. */
     struct rf_members *skips_among;
 };

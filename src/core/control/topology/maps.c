@@ -97,6 +97,18 @@ struct rf_result rf_control_placed(const struct rf_control *control, struct rf_m
     return rf_result(RF_OK);
 }
 
+static void complete_view(const struct rf_map *map, struct rf_view *view)
+{
+    view->map_epoch = map->epoch;
+    view->has_completions = (map->features & RF_FEATURE_COMPLETIONS) != 0;
+    for (uint32_t t = 0; t < map->n_tables; t++) {
+        const struct rf_table *table = rf_view_table(view, rf_slice_str(map->tables[t].name));
+        if (table != NULL && table->unfilled == NULL) {
+            view->tables[table - view->tables].unfilled = rf_blob_take(map->tables[t].unfilled);
+        }
+    }
+}
+
 struct rf_result rf_control_view(const struct rf_control *control, uint64_t seed,
                                  const struct rf_table *tables, uint32_t n_tables,
                                  const struct rf_view *before, struct rf_view **ret_view)
@@ -112,7 +124,7 @@ struct rf_result rf_control_view(const struct rf_control *control, uint64_t seed
         result = rf_view_build(ring, control->maps.map.layout, tables, n_tables, before, ret_view);
     }
     if (rf_ok(result)) {
-        (*ret_view)->has_completions = (control->maps.map.features & RF_FEATURE_COMPLETIONS) != 0;
+        complete_view(&control->maps.map, *ret_view);
     }
     rf_ring_drop(ring);
     rf_mem_free(members);

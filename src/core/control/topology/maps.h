@@ -16,6 +16,8 @@ enum rf_map_message {
     RF_MAP_USED = 5,  /* confirm.c; the answer's epoch is that of the map in use */
     RF_MAP_GONE =
         7, /* split.c; the epoch is the sender's. u8: 1 = the receiver is gone by the sender's map */
+    RF_MAP_FILLED =
+        8, /* unfilled.c; the epoch is the sender's. u64 each: tables that it has copied */
     RF_MAP_MOVE = 0x40, /* from here on: about the copies of arriving owners */
 };
 

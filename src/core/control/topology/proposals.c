@@ -30,6 +30,8 @@ void rf_proposals_message(struct rf_control *control, const struct rf_message *m
         rf_confirm_message(control, message, epoch);
     } else if (kind == RF_MAP_SOON) {
         rf_maps_soon(control, &reader);
+    } else if (kind == RF_MAP_FILLED && epoch <= control->maps.map.epoch) {
+        rf_unfilled_note(control, reader.rest, message->from); /* the tables are open here, too */
     } else if (kind == RF_MAP_FETCH) {
         rf_maps_fetch(control, message, epoch);
     } else if (kind == RF_MAP_HERE && epoch > rf_maps_newest(control)->epoch &&
@@ -181,4 +183,5 @@ void rf_proposals_fini(struct rf_control *control)
         rf_blob_drop(control->commands.list[i].command.entry.blob);
     }
     rf_mem_free(control->commands.list);
+    rf_buf_fini(&control->upkeep.wishes.filled);
 }

@@ -27,7 +27,7 @@ static bool tend(struct rf_control *control, struct rf_map *next, bool tends_vot
         self->voters_us = control->now.mono_us + VOTERS_PAUSE * control->config.dead_after_us;
         changed = true;
     }
-    return changed;
+    return rf_unfilled_tend(control, next) || changed;
 }
 
 /* A leading voter of release 0.1 gives nobody a vote back, so without features each member asks for its own. */
@@ -47,7 +47,7 @@ static void look(struct rf_control *control)
         is_first && map->features != 0 && control->now.mono_us >= control->upkeep.voters_us;
     bool has_files = map->features != 0 && control->config.n_files != 0 &&
                      control->upkeep.files_at != map->epoch;
-    bool due = tends_voters || has_files || wants_vote(control) ||
+    bool due = tends_voters || has_files || wants_vote(control) || rf_unfilled_is_due(control) ||
                (is_first && rf_maps_can_get_features(control, map));
     if (!due || !rf_maps_has_majority(control) || !rf_ok(rf_map_copy(map, &next))) {
         return;

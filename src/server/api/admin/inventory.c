@@ -3,6 +3,21 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/regions.h"
 
+static void put_unfilled(struct rf_buf *body, const struct rf_ring *ring,
+                         const struct rf_table *table)
+{
+    uint32_t n = 0;
+    rf_json_open(body, "unfilled", "[");
+    for (uint32_t m = 0; table != NULL && table->unfilled != NULL && m < ring->n_members; m++) {
+        if (rf_table_is_unfilled(table, ring->members[m].node) &&
+            ring->members[m].state != RF_MEMBER_LEFT) {
+            rf_buf_append_str(body, n++ == 0 ? "" : ",");
+            rf_json_string(body, rf_slice_str(ring->members[m].name));
+        }
+    }
+    rf_json_close(body, "]");
+}
+
 static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog,
                        const struct rf_view *view)
 {
@@ -19,6 +34,7 @@ static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog,
             rf_json_u64(body, "serving", placed->side[0].n_serving);
         }
         rf_json_bool(body, "restoring", rf_is_restoring(&table->config.restoring));
+        put_unfilled(body, view->ring, placed);
         rf_json_name(body, "definition");
         rf_json_string(body, text == NULL ? rf_slice_str("") : rf_slice(text->data, text->size));
         rf_json_close(body, "}");
@@ -64,6 +80,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     rf_json_hex(&body, "cluster_id", atomic_load(&server->cluster));
     rf_json_u64(&body, "time_ms", time_ms);
     rf_json_u64(&body, "partitions", rf_db_n_partitions(server->db));
+    rf_json_bool(&body, "checks_restores", true);
     put_owners(&body, host->shard);
     put_tables(&body, &server->catalog, rf_shard_view(host->shard));
     rf_api_put_roles(&body, &host->live.auth->tokens);

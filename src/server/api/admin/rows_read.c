@@ -24,6 +24,7 @@ struct reading {
     size_t               read_bytes;
     bool                 more;    /* the interval goes on behind the page */
     bool                 clashed; /* in the last step; a new page would do so again */
+    bool                 is_degraded;
 };
 
 _Static_assert(sizeof(struct reading) <= RF_LIST_BYTES, "all of it counts in the budget");
@@ -41,6 +42,7 @@ static bool take_query(struct reading *reading, const struct rf_exchange *exchan
         rf_query_number(&query, "partition", &partition) &&
         rf_query_number(&query, "partitions", &reading->n_partitions) &&
         rf_query_number(&query, "known_ms", &reading->known_ms) &&
+        rf_query_bool(&query, "degraded", &reading->pager.may_degrade) &&
         rf_query_hex(&query, "behind_key", sizeof(key->bytes), key->bytes, &key->size) &&
         rf_query_hex64(&query, "first_token", &step->token) &&
         rf_query_hex64(&query, "last_token", &reading->last) &&
@@ -79,6 +81,7 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
     }
     rf_listing_advance(&reading->pager.at, reply, found, WANTED);
     reading->more = more;
+    reading->is_degraded = reading->is_degraded || reply->is_degraded;
     reading->clashed = reply->end == RF_PAGE_CLASH;
     return rf_list_key_set(&op->pager->key, reply->row.key) ? RF_OK : RF_INTERNAL;
 }
@@ -93,10 +96,17 @@ static bool is_complete(const struct rf_item_op *op)
 static void finish(struct rf_item_op *op, enum rf_rc rc, const struct rf_reply *failed)
 {
     const struct reading *reading = (struct reading *)op->pager;
-    struct rf_row_page    page = {.more = reading->more};
+    struct rf_row_page    page = {.more = reading->more, .is_degraded = reading->is_degraded};
     if (failed != NULL) {
         struct rf_err error;
         rf_api_rows_failure(op->exchange, failed, &error);
+        if (!reading->pager.may_degrade && failed->acked != 0 && failed->acked < failed->needed &&
+            failed->rc != RF_OVERLOADED && failed->rc != RF_CLOCK_OFFSET) {
+            rf_err_set(
+                &error, error.rc,
+                "%s. `backup create --degraded` takes these keys from the replicas that are left",
+                error.text);
+        }
         rf_exchange_problem(op->exchange, error.rc, error.text, NULL);
         return;
     }
@@ -129,7 +139,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, const struct rf_table *t
     reading->n_partitions = reading->pager.at.step.n_partitions;
     if (!take_query(reading, exchange)) {
         *ret_why =
-            "the parameters are partition, partitions, known_ms, behind_key in hex, and cluster_id, table_id, first_token and "
+            "the parameters are partition, partitions, known_ms, degraded, behind_key in hex, and cluster_id, table_id, first_token and "
             "last_token with 16 hex digits";
         return RF_BAD_QUERY;
     }

@@ -21,6 +21,7 @@
     (UINT64_C(1) << 37) /* it is down with its whole region, which is one problem for all of them */
 #define UNREACHABLE (UINT64_C(1) << 38) /* from this node; others still hear it */
 #define REBUILDING (UINT64_C(1) << 39)  /* it has lost its disk, and is back under a new id */
+#define UNFILLED (UINT64_C(1) << 40)    /* it has missed the restore of a table that is open */
 #define MISSING (DOWN | AWAY | UNREACHABLE)
 
 /* The worst first. In `advice`, commands stand between backticks, @ stands for the first of the nodes, and # for its region. */
@@ -60,6 +61,8 @@ static const struct trouble {
      "`ringfort cluster status` shows how far @ is. Wait until that is done before you stop another node."},
     {RF_ALARM_DAMAGED, "data_damaged", "has lost data", "have lost data",
      "@ copies the rows from the other replicas. If this lasts, see `ringfort repair status` there."},
+    {UNFILLED, "node_unfilled", "has missed a restore", "have missed a restore",
+     "@ copies the table from the other replicas. If this lasts, see `ringfort repair status` there."},
     {RF_ALARM_ENGINE_CLOSED, "engine_closed", "cannot use the storage engine",
      "cannot use the storage engine", "`ringfort status` on @ names the cause."},
     {RF_ALARM_ENGINE_FULL, "engine_full", "has no room in the storage engine",
@@ -145,6 +148,15 @@ static bool has_own_loss(struct rf_server *server)
     return stats.store.damages + stats.store.lost_partitions != 0;
 }
 
+static bool is_unfilled(const struct rf_view *view, uint64_t node)
+{
+    bool is = false;
+    for (uint32_t t = 0; t < view->n_tables && !is; t++) {
+        is = !view->tables[t].restoring && rf_table_is_unfilled(&view->tables[t], node);
+    }
+    return is;
+}
+
 static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *host,
                               const struct rf_member *member, uint16_t m)
 {
@@ -164,6 +176,7 @@ static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *hos
            (rf_ring_has_namesake(verdict->view->ring, m) ? REBUILDING : 0) |
            (rf_shard_circuit_open(host->shard, m, rf_loop_now(&host->base.loop).mono_us) ? SILENT
                                                                                          : 0) |
+           (is_unfilled(verdict->view, member->node) ? UNFILLED : 0) |
            (storage == RF_STORAGE_FULL ? FULL : 0) |
            (storage == RF_STORAGE_READ_ONLY ? READ_ONLY : 0) |
            (storage == RF_STORAGE_BEHIND ? BEHIND : 0);
@@ -260,6 +273,11 @@ static struct rf_availability judge_table(const struct verdict  *verdict,
         own[alarm->member] &=
             (uint8_t)(((alarm->of.severe & RF_ALARM_ENGINE_CLOSED) != 0 ? 0 : RF_ANSWERS_READS) |
                       ((alarm->of.severe & RF_ALARM_ENGINE_FULL) != 0 ? 0 : RF_TAKES_WRITES));
+    }
+    for (uint32_t m = 0; table->unfilled != NULL && m < verdict->n_members; m++) {
+        if (rf_table_is_unfilled(table, verdict->view->ring->members[m].node)) {
+            own[m] &= RF_TAKES_WRITES;
+        }
     }
     return rf_availability_of(verdict->view, table, own);
 }

@@ -77,7 +77,7 @@ static const char *take_query(struct list *list, struct rf_list_query *keys,
     enum rf_rc rc = rf_query_parse(&query, exchange->route->query, exchange->request->query).rc;
     if (rc != RF_OK) {
         return rc == RF_NOT_FOUND
-                   ? "the parameters of a listing are limit, cursor, prefix, start, end, reverse, values, wait and after"
+                   ? "the parameters of a listing are limit, cursor, prefix, start, end, reverse, values, consistency, wait and after"
                    : rf_rc_text(RF_BAD_QUERY);
     }
     if (rf_query_count(&query, "limit") != 0 &&
@@ -97,6 +97,14 @@ static const char *take_query(struct list *list, struct rf_list_query *keys,
     if (item->errors.size != 0) {
         return "wait is a time from 1ms to 999s, and after the version of a listing";
     }
+    struct rf_slice consistency = rf_query_text(&query, "consistency");
+    bool            is_eventual = rf_slice_is(consistency, "eventual");
+    if (rf_query_count(&query, "consistency") != 0 && !is_eventual &&
+        !rf_slice_is(consistency, "strong")) {
+        return "consistency is eventual or strong";
+    }
+    /* One replica may miss a write, and would then not tell of it. */
+    list->place.pager.is_eventual = is_eventual && item->wait_ms == 0;
     const char *why = take_keys(keys, &query);
     return why == NULL && item->wait_ms != 0 && keys->cursor_size != 0
                ? "a listing that waits for changes has one page: it takes no cursor"

@@ -1,6 +1,8 @@
 /* The rules of backups and restores that a shard keeps (core/shard/README.md). Nodes 1, 2 and 3 own every key, and node 0 coordinates. */
 #include "coordinator_util.h"
 
+#include "format/codec.h"
+
 #define NOW_MS 1000000u
 #define GRACE_MS 10000u
 #define OLD_MS (NOW_MS - 10 * GRACE_MS)
@@ -142,6 +144,44 @@ static void a_backup_needs_a_right_clock(void **state)
     }
 }
 
+static void set_alive(struct bench *bench, uint32_t node, bool is_alive)
+{
+    step(bench, (struct rf_event){.kind = RF_EV_ALIVE,
+                                  .as.peer = {.node = test_node_id(node), .up = is_alive}});
+}
+
+/* B10, in a table whose backups need all three. */
+static void a_degraded_backup_needs_all_that_are_left(void **state)
+{
+    struct bench       *bench = *state;
+    struct rf_client_op op = backup;
+    struct rf_table     table = table_of(false);
+    op.list.may_degrade = true;
+    table.side[0].write_quorum = 1;
+    take_table(bench, table);
+    for (uint32_t left = 3; left != 0; left--) {
+        assert_int_equal(left, count_answers(bench, op));
+        assert_int_equal(left != 3, bench->reply.is_degraded);
+        set_alive(bench, left, false);
+    }
+    request(bench, op, "!", "");
+    assert_reply(bench, RF_QUORUM_UNAVAILABLE);
+}
+
+static void an_eventual_listing_asks_one_replica(void **state)
+{
+    struct bench       *bench = *state;
+    struct rf_client_op op = {.kind = RF_CLIENT_LIST,
+                              .list = {.page = backup.list.page, .is_eventual = true}};
+    assert_int_equal(1, count_answers(bench, op));
+    assert_int_equal(1, bench->n_asked);
+    request(bench, op, "!", "");
+    lists(bench, 0, rf_slice_str("no row"));
+    assert_int_equal(3, bench->n_asked);
+    lists(bench, 2, rf_slice_str(""));
+    assert_reply(bench, RF_OK);
+}
+
 /* ---- Restores ------------------------------------------------------------------------------- */
 
 static void restore(struct bench *bench, uint64_t version_ms)
@@ -240,6 +280,34 @@ static void a_restored_row_needs_all_replicas(void **state)
     assert_int_equal(test_node_id(bench->asked[2].node), bench->reply.lacking[0]);
 }
 
+/* B7. Nodes 1 and 2 are unfilled. */
+static void a_restore_skips_only_unfilled_owners(void **state)
+{
+    static const struct {
+        uint8_t down, asked, reports; /* a bit for each node that is down */
+    } cases[] = {{0, 3, 0}, {2, 2, 0}, {6, 0, 0}, {8, 0, 1}};
+    struct bench   *bench = *state;
+    struct rf_table table = table_of(true);
+    table.unfilled = rf_blob_new(16);
+    rf_store_le(table.unfilled->data, test_node_id(1), 8);
+    rf_store_le(table.unfilled->data + 8, test_node_id(2), 8);
+    take_table(bench, table);
+    rf_blob_drop(table.unfilled);
+    for (size_t c = 0; c < sizeof(cases) / sizeof(cases[0]); c++) {
+        for (uint32_t node = 1; node <= 3; node++) {
+            set_alive(bench, node, (cases[c].down >> node & 1) == 0);
+        }
+        restore(bench, OLD_MS);
+        assert_int_equal(cases[c].asked, bench->n_asked);
+        for (uint32_t i = 0; i < cases[c].asked; i++) {
+            assert_int_equal(0, bench->n_replies);
+            stores(bench, i, RF_STORE_STORED);
+        }
+        assert_reply(bench, cases[c].asked != 0 ? RF_OK : RF_QUORUM_UNAVAILABLE);
+        assert_int_equal(cases[c].reports, bench->n_absent);
+    }
+}
+
 /* Also one from the future, as the former cluster had it. Writes get versions just above it. */
 static void a_restored_row_keeps_its_version(void **state)
 {
@@ -284,6 +352,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_open_table_takes_no_restored_row, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restoring_table_serves_no_client, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restored_row_needs_all_replicas, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_restore_skips_only_unfilled_owners, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_degraded_backup_needs_all_that_are_left, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(an_eventual_listing_asks_one_replica, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restored_row_keeps_its_version, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restore_needs_a_right_clock, set_up, tear_down),
     };
