@@ -52,6 +52,8 @@ sweep() { # SEEDS OPTION...
 
 runs() {
     if [ "$mode" = full ]; then
+        # The longest run comes first: 1,200 nodes restore and back up beside a dead node, and lose a disk and a rack.
+        echo "$fast --seed $first --fleet --nodes 1200"
         # A rack is lost and returns, and a node joins, in a large cluster.
         echo "$fast --seed $first --nodes 240 --vnodes 16 --scenario rack"
         echo "$fast --seed $first --nodes 240 --shards 1 --seconds 40 --scenario rack --no-backups"
@@ -103,6 +105,7 @@ runs() {
     sweep 9 --regions --shards 1 --scenario partial
     sweep 6 --nodes 7 --shards 1 --scenario partial
     sweep 1 --nodes 24 --shards 1 --seconds 20 --scenario rack
+    sweep 3 --fleet --nodes 9
     # Without faults no request may fail, and versions of each key stay in order, also in a longer run.
     sweep 3 --seconds 20 --scenario operated
     sweep 3 --seconds 20 --scenario operated --siblings

@@ -16,7 +16,7 @@ static void ask_next(struct rf_sim *sim, uint32_t node)
     rf_sim_ask_page(sim, &backup->listing, RF_SIM_BACKUP, rf_slice(backup->key, backup->n_key));
 }
 
-static void begin(struct rf_sim *sim, uint32_t node)
+void rf_sim_begin_backup(struct rf_sim *sim, uint32_t node)
 {
     struct rf_sim_backup *backup = &sim->backup;
     *backup =
@@ -35,7 +35,7 @@ void rf_sim_maybe_back_up(struct rf_sim *sim, uint32_t node)
 {
     struct rf_sim_backup *backup = &sim->backup;
     if (takes_backups(sim) && !backup->listing.runs && rf_sim_random(sim, ONE_IN) == 0) {
-        begin(sim, node);
+        rf_sim_begin_backup(sim, node);
         backup->listing.may_degrade = rf_sim_random(sim, 4) == 0;
     }
     if (backup->listing.runs && !backup->waits) {
@@ -145,7 +145,7 @@ void rf_sim_take_last_backup(struct rf_sim *sim)
         return;
     }
     rf_assert(!backup->waits);
-    begin(sim, 0);
+    rf_sim_begin_backup(sim, 0);
     for (uint32_t i = 0; i < LAST_TRIES && backup->listing.runs; i++) {
         uint32_t node = (uint32_t)rf_sim_random(sim, sim->n_nodes);
         if (!backup->waits && sim->nodes[node].up) {

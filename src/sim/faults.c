@@ -171,7 +171,7 @@ static void disturb_engines(struct rf_sim *sim)
 
 void rf_sim_fault(struct rf_sim *sim)
 {
-    if (!sim->load || sim->options.scenario == RF_SIM_PARTIAL) {
+    if (!sim->load || sim->options.scenario == RF_SIM_PARTIAL || sim->options.fleet) {
         return;
     }
     if (sim->now_us < CALM_US) {

@@ -22,6 +22,7 @@ static const char usage[] =
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
     "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions] [--folds]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
+    "       ringfort-sim --fleet --nodes N [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
     "  --seeds N   run N seeds from --seed on; nodes and shards vary by seed unless given\n"
     "  --engine    the real database on a simulated disk, with power cuts\n"
@@ -33,6 +34,7 @@ static const char usage[] =
     "  --siblings  a table that keeps concurrent values\n"
     "  --counters  a table of counters, which a plugin merges\n"
     "  --schedule  a fixed order of faults for a rule of siblings: 1, or 7 to 14\n"
+    "  --fleet     with placement-copysets: a restore and a backup beside a dead node, a lost disk, and a lost rack\n"
     "  --conditional  clients replace only what they have read\n"
     "  --restore   the table is first restored from a backup (not with the scenario rack)\n"
     "  --no-backups  no client takes backups, and no table has a max_ttl or weak reads\n"
@@ -46,7 +48,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups, storage, neighbours, groups, regions, folds;
+    bool        restore, no_backups, storage, neighbours, groups, regions, folds, fleet;
     const char *json, *plugin;
     char      **words; /* as given, up to a NULL */
     char        plugins[4096];
@@ -208,6 +210,8 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
             arguments->restore = true;
         } else if (strcmp(argv[i], "--no-backups") == 0) {
             arguments->no_backups = true;
+        } else if (strcmp(argv[i], "--fleet") == 0) {
+            arguments->fleet = arguments->scenario_given = true;
         } else if (strcmp(argv[i], "--twice") == 0) {
             arguments->twice = true;
         } else if (i + 1 == argc || !take_value(arguments, argv[i], argv[i + 1])) {
@@ -220,6 +224,10 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
     if (arguments->scenario == RF_SIM_PARTIAL && arguments->nodes != 0 &&
         (arguments->nodes < 3 || arguments->nodes > 16)) {
         fputs("ringfort-sim: the scenario partial takes 3 to 16 nodes\n", stderr);
+        return false;
+    }
+    if (arguments->fleet && arguments->nodes < 3) {
+        fputs("ringfort-sim: --fleet needs --nodes, at least 3\n", stderr);
         return false;
     }
     if (arguments->restore && (arguments->scenario == RF_SIM_RACK || arguments->schedule != 0)) {
@@ -288,6 +296,18 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
                                        .counters = arguments->schedule ==
                                                    7, /* the rule about merged values */
                                        .plugin_dir = arguments->plugins};
+    }
+    if (arguments->fleet) {
+        return (struct rf_sim_options){.seed = seed,
+                                       .n_nodes = arguments->nodes,
+                                       .n_shards = 1,
+                                       .vnodes = arguments->vnodes,
+                                       .copies = 3,
+                                       .scenario = RF_SIM_RACK,
+                                       .fleet = true,
+                                       .restores = true,
+                                       .plugin_dir = arguments->plugins,
+                                       .plugin = arguments->plugin};
     }
     /* In two scenarios clients must not read strongly, which conditions need. */
     enum rf_sim_scenario mixed = arguments->conditional ? RF_SIM_CHAOS : mix[seed / 10 % 8];

@@ -246,7 +246,7 @@ void rf_sim_play_restore(struct rf_sim *sim)
         maybe_send_away(sim);
         go_on(sim);
         rf_sim_until(sim, sim->now_us + rf_sim_random(sim, PAUSE_US));
-        if (sim->now_us >= mend_us) {
+        if (sim->now_us >= mend_us && !sim->options.fleet) {
             restore->stops_faults = sim->now_us >= start_us + FAULTS_US;
             rf_sim_heal(sim);
             if (restore->stops_faults && rf_sim_is_operated(sim)) {
@@ -261,8 +261,8 @@ void rf_sim_play_restore(struct rf_sim *sim)
     }
     rf_sim_until(sim, sim->now_us + (rf_sim_is_calm(sim) ? SPREAD_US : 0));
     sim->result.unfilled += rf_map_n_unfilled(&sim->map);
-    if (restore->absent != NULL &&
-        (sim->options.scenario == RF_SIM_PURGE || rf_sim_random(sim, 2) == 0)) {
+    if (restore->absent != NULL && (sim->options.scenario == RF_SIM_PURGE || sim->options.fleet ||
+                                    rf_sim_random(sim, 2) == 0)) {
         read_restored(sim);
     }
     restore->runs = false;

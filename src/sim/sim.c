@@ -217,11 +217,12 @@ static uint64_t tombstone_grace_ms(const struct rf_sim_options *options)
 /* The real database merges its files with one of the shipped strategies, by the seed. */
 static bool load_policies(struct rf_sim *sim)
 {
-    const char *strategy = rf_sim_is_scheduled(sim)     ? "compaction-time-window"
-                           : sim->options.seed % 2 == 0 ? "compaction-stl"
-                                                        : "compaction-leveled";
-    const char *placing =
-        sim->options.scenario == RF_SIM_RACK ? "placement-rack" : "placement-simple";
+    const char           *strategy = rf_sim_is_scheduled(sim)     ? "compaction-time-window"
+                                     : sim->options.seed % 2 == 0 ? "compaction-stl"
+                                                                  : "compaction-leveled";
+    const char           *placing = sim->options.fleet                     ? "placement-copysets"
+                                    : sim->options.scenario == RF_SIM_RACK ? "placement-rack"
+                                                                           : "placement-simple";
     const char           *resolving = sim->options.counters ? "conflict-crdt" : "conflict-siblings";
     struct rf_plugin_use *placement = NULL;
     sim->registry = rf_registry_new(sim->options.plugin_dir);
@@ -709,7 +710,9 @@ static void begin(struct rf_sim *sim)
         wait_for_founders(sim);
     }
     rf_sim_begin_load(sim);
-    if (sim->options.restores) {
+    if (sim->options.fleet) {
+        rf_sim_play_fleet(sim);
+    } else if (sim->options.restores) {
         rf_sim_play_restore(sim);
     }
     if (sim->options.scenario == RF_SIM_PURGE) {
@@ -816,7 +819,8 @@ static void end(struct rf_sim *sim)
 /* Has everything happened that is planned for this run? */
 static bool is_over(const struct rf_sim *sim)
 {
-    return sim->options.scenario == RF_SIM_RACK ? rf_sim_is_rack_over(sim) : rf_sim_is_renewed(sim);
+    return sim->options.scenario == RF_SIM_RACK && !sim->options.fleet ? rf_sim_is_rack_over(sim)
+                                                                       : rf_sim_is_renewed(sim);
 }
 
 struct rf_sim_result rf_sim_run(const struct rf_sim_options *options)
@@ -830,9 +834,10 @@ struct rf_sim_result rf_sim_run(const struct rf_sim_options *options)
             rf_sim_make_state(sim);
         }
         sim->n_clients = 4 + (uint32_t)rf_sim_random(sim, RF_SIM_CLIENTS_MAX - 3);
-        sim->n_keys = rf_sim_is_scheduled(sim) ? 1
-                                               : (sim->options.groups ? RF_SIM_KEYS_MAX - 24 : 1) +
-                                                     (uint32_t)rf_sim_random(sim, 24);
+        sim->n_keys = rf_sim_is_scheduled(sim)
+                          ? 1
+                          : (options->groups || options->fleet ? RF_SIM_KEYS_MAX - 24 : 1) +
+                                (uint32_t)rf_sim_random(sim, 24);
         sim->renews = options->scenario == RF_SIM_TOPOLOGY && options->seed % 4 == 3;
         sim->spared = options->scenario == RF_SIM_HINTS || options->scenario == RF_SIM_REPAIR
                           ? 0

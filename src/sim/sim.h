@@ -43,6 +43,7 @@ struct rf_sim_options {
     bool storage;     /* with `engine`: the table has storage engines with faults */
     bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
     bool regions;     /* the nodes are in three regions, and so is the table */
+    bool fleet;       /* with RF_SIM_RACK and `restores`: the course of fleet.c */
     const char *plugin_dir; /* where the shipped plugins are */
     const char *plugin;     /* path of one that takes the place of a shipped one; NULL: none */
 };

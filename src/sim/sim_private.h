@@ -322,6 +322,7 @@ struct rf_sim {
     /* Workload. */
     struct rf_sim_client      clients[RF_SIM_CLIENTS_MAX];
     uint32_t                  n_clients, n_keys;
+    uint32_t                  n_resting;        /* the first keys, which are only read */
     bool                      load;             /* clients go on */
     uint32_t                  spared;           /* node that no client uses; n_nodes: none */
     const struct rf_sim_node *only_coordinator; /* that all clients use; NULL: any */
@@ -476,6 +477,8 @@ bool rf_sim_may_be_gone(const struct rf_sim *sim, uint32_t key, const struct rf_
 void rf_sim_maybe_back_up(struct rf_sim *sim, uint32_t node);
 /* Checks the reply to a step of it, and goes on. */
 void rf_sim_backed_up(struct rf_sim *sim, const struct rf_reply *reply, bool may_fail);
+/* Begins one now, in a cluster of any size. The next request of a client sends its first step. */
+void rf_sim_begin_backup(struct rf_sim *sim, uint32_t node);
 /* Takes a backup of a cluster that is healed and quiet. */
 void rf_sim_take_last_backup(struct rf_sim *sim);
 
@@ -561,6 +564,10 @@ void rf_sim_note_written(struct rf_sim *sim, struct rf_sim_op *op, const struct 
 void rf_sim_note_lost(struct rf_sim *sim, struct rf_sim_op *op);
 /* At the end of a run: is the history of every key linearizable? */
 void rf_sim_check_order(struct rf_sim *sim);
+
+/* --- fleet.c */
+/* Everything between the start of the load and the end of the run. */
+void rf_sim_play_fleet(struct rf_sim *sim);
 
 /* --- rack.c */
 /* The next thing that happens to the cluster. */
@@ -722,7 +729,7 @@ static inline bool rf_sim_purges(const struct rf_sim *sim)
 
 static inline uint32_t rf_sim_racks(const struct rf_sim *sim)
 {
-    return sim->options.scenario == RF_SIM_RACK ? 12 : 3;
+    return sim->options.scenario == RF_SIM_RACK && !sim->options.fleet ? 12 : 3;
 }
 
 /* Of each store. Each comparison of replicas asks all of them. */

@@ -43,7 +43,8 @@ uint32_t rf_sim_key_number(struct rf_slice key)
 static uint32_t choose_key(struct rf_sim *sim, enum rf_client_kind kind)
 {
     if (!sim->options.groups || kind == RF_CLIENT_GET) {
-        return (uint32_t)rf_sim_random(sim, sim->n_keys);
+        uint32_t first = kind == RF_CLIENT_GET ? 0 : sim->n_resting;
+        return first + (uint32_t)rf_sim_random(sim, sim->n_keys - first);
     }
     return sim->n_keys - 1 -
            (uint32_t)((sim->now_us / 300000 + rf_sim_random(sim, 4)) % sim->n_keys);
@@ -835,7 +836,8 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
     /* One who tries again waits, or a cluster without a quorum would see nothing else. */
     bool waits = sim->clients[op->client].again != 0 && op->keyed && !op->falls_back;
     /* At that pace each item still changes about every second, and long faults stay cheap. */
-    uint64_t rest_us = waits || sim->options.scenario == RF_SIM_PARTIAL ? 300000 : 40000;
+    uint64_t rest_us =
+        waits || sim->options.scenario == RF_SIM_PARTIAL || sim->options.fleet ? 300000 : 40000;
     client_later(sim, op->client, rf_sim_random(sim, rest_us));
 }
 
