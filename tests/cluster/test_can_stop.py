@@ -1,5 +1,6 @@
 """`ringfort cluster can-stop` says yes only if no key would lose a quorum (docs/operating.md)."""
 import json
+import re
 
 import pytest
 from harness.cluster import Cluster, until
@@ -51,7 +52,7 @@ def test_nodes_that_still_count_as_alive():
         fleet.end([n4, n5])
         assert "n5 does not answer" in no(fleet, "n1")
         n5.start()  # without n4 it cannot get its items back
-        until(lambda: "n5 is not ready" in no(fleet, "n1"), "n5 answers")
+        until(lambda: re.search("n5 (is not ready|has lost data)", no(fleet, "n1")), "n5 answers")
         n4.start()
         yes(fleet, "--rack", "r3")
 
@@ -75,6 +76,23 @@ def test_dead_and_rebuilding_nodes():
         fleet.start([n5])
         text = no(fleet, "--rack", "r3", "--ignore-table", "cache")
         assert "n5 is getting the data of its lost disk" in text and "data is moving" in text
+
+
+def test_a_node_that_has_missed_a_restore():
+    """It is ready, but answers no reads of that table while the nodes that could fill it are down."""
+    with Fleet(6, {**CHEAP, **PATIENT, **SHORT_DEATH}) as fleet:
+        fleet.grow(6)
+        n1, _, _, n4, n5, n6 = fleet.nodes
+        until(lambda: n1.put("k", "v").ok, "the item is stored")
+        n5.stop()
+        fleet.settle()
+        fleet.cli("backup", "create", "--to", fleet.dir / "backups")
+        fleet.cli("backup", "restore", "--from", fleet.dir / "backups", "--table", "default", "--as", "again")
+        fleet.end([n4, n6])
+        fleet.start([n5])
+        assert "n5 has missed a restore" in no(fleet, "n1")
+        fleet.start([n4, n6])
+        yes(fleet, "n1")
 
 
 def test_regions():

@@ -11,6 +11,22 @@ static uint32_t count_able(const uint16_t *rows, uint32_t n, uint32_t position,
     return able;
 }
 
+/* The abilities for one table: an owner that has missed its restore answers no reads. Returns those that were given, or `room`. */
+static const uint8_t *for_table(const struct rf_ring *ring, const struct rf_table *table,
+                                const uint8_t *abilities, uint8_t room[RF_MEMBERS_MAX])
+{
+    if (table->unfilled == NULL) {
+        return abilities;
+    }
+    memcpy(room, abilities, ring->n_members);
+    for (uint32_t m = 0; m < ring->n_members; m++) {
+        if (rf_table_is_unfilled(table, ring->members[m].node)) {
+            room[m] &= (uint8_t)~RF_ANSWERS_READS;
+        }
+    }
+    return room;
+}
+
 /* While owners change, strong reads and writes need a quorum of those before and one of those after. */
 static void add_range(struct rf_availability *sum, const struct rf_table *table, uint32_t position,
                       const uint8_t *abilities, double share)
@@ -41,6 +57,8 @@ struct rf_availability rf_availability_of(const struct rf_view *view, const stru
     const struct rf_ring  *ring = view->ring;
     struct rf_availability sum = {{0}};
     bool                   all_able = true;
+    uint8_t                room[RF_MEMBERS_MAX];
+    abilities = for_table(ring, table, abilities, room);
     if (rf_table_has_no_owner(table)) {
         return (struct rf_availability){{1, 1, 1, 1}};
     }
@@ -108,6 +126,8 @@ struct rf_availability rf_availability_cost(const struct rf_view  *view,
     struct rf_availability sum = {{0}};
     struct set             sets[2 * RF_REGIONS_MAX];
     uint32_t               n_sets = list_sets(table, sets);
+    uint8_t                room[RF_MEMBERS_MAX];
+    abilities = for_table(view->ring, table, abilities, room);
     for (uint32_t p = 0; p < view->ring->n_tokens; p++) {
         bool   strong = false, write = false;
         double width = rf_ring_width(view->ring, p);

@@ -135,7 +135,8 @@ static bool lacks_quorum(struct rf_shard *shard, enum rf_outage kind, uint64_t n
                        : rf_storage_takes_values(rf_shard_storage(shard, m)) ? RF_ABLE
                                                                              : RF_ANSWERS_READS;
     }
-    uint64_t digest = rf_hash64(rf_slice(abilities, view->ring->n_members), view->ring->digest);
+    uint64_t digest =
+        rf_hash64(rf_slice(abilities, view->ring->n_members), view->ring->digest ^ view->map_epoch);
     for (uint32_t t = 0; t < view->n_tables; t++) {
         const struct rf_table *table = &view->tables[t];
         uint64_t               facts[3] = {table->layout, table->side[0].read_quorum,

@@ -460,7 +460,7 @@ void rf_stall_put(struct rf_control_host *host, const struct rf_view *view, stru
             host->topology.stall_digest = digest;
         }
         rf_json_name(body, "stall");
-        rf_buf_append_slice(body, rf_buf_slice(json));
+        rf_buf_printf(body, "%.*s", (int)json->size, (const char *)json->data);
         body->failed = body->failed || json->failed;
     }
     rf_mem_free(survey.marks);

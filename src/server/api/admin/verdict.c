@@ -274,11 +274,6 @@ static struct rf_availability judge_table(const struct verdict  *verdict,
             (uint8_t)(((alarm->of.severe & RF_ALARM_ENGINE_CLOSED) != 0 ? 0 : RF_ANSWERS_READS) |
                       ((alarm->of.severe & RF_ALARM_ENGINE_FULL) != 0 ? 0 : RF_TAKES_WRITES));
     }
-    for (uint32_t m = 0; table->unfilled != NULL && m < verdict->n_members; m++) {
-        if (rf_table_is_unfilled(table, verdict->view->ring->members[m].node)) {
-            own[m] &= RF_TAKES_WRITES;
-        }
-    }
     return rf_availability_of(verdict->view, table, own);
 }
 
