@@ -47,6 +47,7 @@ static void restore_without(struct rf_sim *sim, struct rf_sim_node *node)
 {
     crash(sim, node);
     sim->restore.absent = node;
+    sim->restore.back_us = UINT64_MAX;
     rf_sim_play_restore(sim);
     if (sim->result.unfilled != 1) {
         rf_sim_violation(sim, "the map does not name just the node that has missed the restore");

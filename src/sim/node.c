@@ -415,12 +415,13 @@ static void do_effect(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
 
 /* ---- Steps -------------------------------------------------------------------------------- */
 
-/* Events get the time at which the machine runs, as a process that stood still reads its sockets late. */
+/* Events get the time at which the machine runs, as a process that stood still reads its sockets late. The first requests of a
+ * link may come together after a pause, and only the last one shows the age of the others: so there are two passes. */
 static void set_times(struct rf_sim *sim, const struct rf_sim_node *node,
                       struct rf_event_queue *queue, struct rf_time now)
 {
-    for (uint32_t i = 0; i < queue->n; i++) {
-        struct rf_event   *event = &queue->list[i];
+    for (uint32_t i = 0; i + 1 < 2 * queue->n; i++) {
+        struct rf_event   *event = &queue->list[i < queue->n ? i : i - queue->n];
         struct rf_message *message = &event->as.message;
         event->now = now;
         if (event->kind == RF_EV_MESSAGE && message->budget_ms != 0) {

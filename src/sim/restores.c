@@ -14,7 +14,6 @@
 #define LONGEST_US 600000000u
 #define SPREAD_US 100000u    /* the shards of a node have its map by then */
 #define ABSENT_US 14000000u  /* at least: the node is declared dead */
-#define FREEZE_US 2000000u   /* outlasts the time between two faults */
 #define READS_US 12000000u   /* of the open table, before anybody writes */
 #define FILLED_US 200000000u /* a copy may just have begun to wait for its longest timeout */
 #define LATE_ONE_IN 50u      /* requests of clients are followed by a late row */
@@ -106,16 +105,20 @@ static void maybe_send_away(struct rf_sim *sim)
 
 void rf_sim_keep_absent(struct rf_sim *sim)
 {
-    const struct rf_sim_restore *restore = &sim->restore;
-    struct rf_sim_node          *node = restore->absent;
-    if (node == NULL || !node->up || !sim->load || restore->stops_faults ||
-        sim->now_us >= restore->back_us) {
+    struct rf_sim_restore *restore = &sim->restore;
+    struct rf_sim_node    *node = restore->absent;
+    if (node == NULL || !node->up) {
+        return;
+    }
+    if (!sim->load || restore->stops_faults || sim->now_us >= restore->back_us) {
+        node->paused_until_us = 0;
+        restore->absent = NULL;
         return;
     }
     if (restore->absence == RF_SIM_DEAD) {
         rf_sim_node_crash(sim, node);
     } else if (restore->absence == RF_SIM_FROZEN) {
-        node->paused_until_us = sim->now_us + FREEZE_US;
+        node->paused_until_us = restore->back_us;
     }
     for (uint32_t i = 0; restore->absence == RF_SIM_CUT_OFF && i < sim->n_nodes; i++) {
         sim->blocked[i * sim->n_nodes + node->index] = i != node->index;
@@ -137,7 +140,7 @@ void rf_sim_check_denial(struct rf_sim *sim, uint32_t key)
 static void read_restored(struct rf_sim *sim)
 {
     uint64_t end_us = sim->now_us + READS_US;
-    sim->restore.absent = NULL;
+    sim->restore.back_us = 0;
     rf_sim_heal(sim);
     while (sim->now_us < end_us && !sim->result.violated) {
         uint32_t             key = (uint32_t)rf_sim_random(sim, sim->n_keys);
@@ -261,8 +264,8 @@ void rf_sim_play_restore(struct rf_sim *sim)
     }
     rf_sim_until(sim, sim->now_us + (rf_sim_is_calm(sim) ? SPREAD_US : 0));
     sim->result.unfilled += rf_map_n_unfilled(&sim->map);
-    if (restore->absent != NULL && (sim->options.scenario == RF_SIM_PURGE || sim->options.fleet ||
-                                    rf_sim_random(sim, 2) == 0)) {
+    if (restore->back_us != 0 && (sim->options.scenario == RF_SIM_PURGE || sim->options.fleet ||
+                                  rf_sim_random(sim, 2) == 0)) {
         read_restored(sim);
     }
     restore->runs = false;

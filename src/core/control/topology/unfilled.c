@@ -21,7 +21,7 @@ void rf_unfilled_report(struct rf_control *control, struct rf_slice tables)
     struct rf_buf       *body = control->view->map_epoch != map->epoch
                                     ? NULL
                                     : rf_maps_body(control, RF_MAP_FILLED, map->epoch);
-    if (body == NULL || body->failed) {
+    if (body == NULL || body->data == NULL) {
         return;
     }
     size_t head = body->size;
@@ -39,10 +39,10 @@ void rf_unfilled_report(struct rf_control *control, struct rf_slice tables)
 
 void rf_unfilled_note(struct rf_control *control, struct rf_slice tables, uint64_t node)
 {
-    struct rf_buf *filled = &control->upkeep.wishes.filled;
-    for (size_t at = 0; at + 8 <= tables.size && filled->size / REPORT_SIZE < RF_UNFILLED_MAX;
-         at += 8) {
-        rf_buf_append(filled, tables.data + at, 8);
+    struct rf_buf   *filled = &control->upkeep.wishes.filled;
+    struct rf_reader reader = rf_reader(tables);
+    while (reader.rest.size >= 8 && filled->size / REPORT_SIZE < RF_UNFILLED_MAX) {
+        rf_put_u64(filled, rf_get_u64(&reader));
         rf_put_u64(filled, node);
     }
 }
