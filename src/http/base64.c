@@ -205,3 +205,14 @@ struct rf_result rf_base64_read(struct rf_slice text, uint8_t *to, size_t *ret_s
     *ret_size = size;
     return rf_result(RF_OK);
 }
+
+bool rf_base64_append(struct rf_slice text, struct rf_buf *to)
+{
+    size_t size = 0;
+    if (rf_buf_reserve(to, text.size + 1) == NULL ||
+        (text.size != 0 && !rf_ok(rf_base64_read(text, to->data + to->size, &size)))) {
+        return false;
+    }
+    to->size += size;
+    return true;
+}

@@ -19,4 +19,7 @@ RF_CHECKED struct rf_result rf_base64_decode(struct rf_slice text, uint8_t *to, 
  * give away a text that was never encoded. Writes at most text.size * 3 / 4 bytes to `to`. RF_OK, RF_INVALID_VALUE. */
 RF_CHECKED struct rf_result rf_base64_read(struct rf_slice text, uint8_t *to, size_t *ret_size);
 
+/* The same, appended to a buffer. False: the text is no base64, or there is no memory. */
+RF_CHECKED bool rf_base64_append(struct rf_slice text, struct rf_buf *to);
+
 #endif

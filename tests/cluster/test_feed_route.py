@@ -152,6 +152,15 @@ def test_a_waiting_request_rests_until_a_write(five):
         write(five.nodes[3], "waited", {"k": b"1"})
         assert [line["key"] for line in waiting.result()["changes"]] == ["k"]
 
+        def is_noticed():
+            """The wait ends before the first round that needs no notice."""
+            reader.catch_up()
+            brief = pool.submit(reader.step, wait="4s")
+            time.sleep(1)
+            write(five.nodes[3], "waited", {"noticed": b"1"}, w=3)
+            return "noticed" in [line["key"] for line in brief.result()["changes"]]
+        until(is_noticed, "a notice ends the wait")
+
 
 def test_a_wait_ends_with_its_token_and_with_its_node():
     with Cluster(2) as cluster, ThreadPoolExecutor() as pool:
@@ -351,3 +360,13 @@ def test_the_prefixes_and_the_rate_of_a_role(five):
     set_role(node, "some", ["shared"], ["read"], prefixes=["a/", "b/"])
     until(lambda: reader.catch_up() == own | other, "the further keys are listed")
     assert Reader(node, headers=headers).ask().status_code == 403
+
+
+def test_only_items_count_for_the_rate_of_a_table(five):
+    reader = following(five, "calm", "requests_per_second: 10")
+    assert {reader.ask().status_code for _ in range(60)} == {200}
+    until(lambda: five.nodes[1].put("k", "v", table="calm"), "it is let in")
+    lister = Reader(five.nodes[0], "calm")
+    assert lister.step()["in_listing"]
+    for one in (reader, lister):
+        until(lambda one=one: 429 in {one.ask().status_code for _ in range(20)}, "the same item is refused")

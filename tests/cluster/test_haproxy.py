@@ -1,4 +1,5 @@
 """etc/haproxy.cfg works with a real HAProxy (S15), which only needs /health/ready."""
+import json
 import os
 import pathlib
 import signal
@@ -101,6 +102,8 @@ def test_waiting(balanced):
     until(lambda: answers(session, url), "the balancer finds the nodes")
     for path in ("/api/v1/item?key=waiting&", "/api/v1/tables/default/items/waiting?"):
         assert session.get(f"{url}{path}wait=3s&after=none").status_code == 304
+    cursor = json.loads(cluster.ask(cluster.nodes[0], "changes", "--once", "--prefix", "quiet").splitlines()[-1])["cursor"]
+    assert session.post(f"{url}/api/v1/tables/default/changes", json={"cursor": cursor, "prefix": "quiet", "wait": "3s"}).ok
 
 
 @pytest.mark.parametrize("balanced", [("default-server ", "default-server alpn h2 check-alpn http/1.1 ")], indirect=True)

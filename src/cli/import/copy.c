@@ -7,6 +7,7 @@
 #include "cli/items/delete_prefix.h"
 #include "cli/items/plain.h"
 #include "cli/term/output.h"
+#include "http/base64.h"
 
 static int refuse(struct rf_import_copy *copy, const char *why)
 {
@@ -89,10 +90,10 @@ static bool read_prefix(struct rf_slice cursor, struct rf_buf *prefix)
 {
     struct rf_buf object = {0};
     bool          good = cursor.size > 1 && cursor.data[0] == '1' &&
-                rf_plain_base64(rf_slice(cursor.data + 1, cursor.size - 1), &object);
+                rf_base64_append(rf_slice(cursor.data + 1, cursor.size - 1), &object);
     struct rf_slice member = rf_plain_member(rf_buf_slice(&object), "prefix", NULL);
     good = good && member.size >= 2 && member.data[0] == '"' &&
-           rf_plain_base64(rf_slice(member.data + 1, member.size - 2), prefix);
+           rf_base64_append(rf_slice(member.data + 1, member.size - 2), prefix);
     rf_buf_append(prefix, "", 1);
     rf_buf_fini(&object);
     return good && !prefix->failed && strlen((const char *)prefix->data) + 1 == prefix->size;

@@ -275,7 +275,7 @@ void rf_import_item_key(const struct rf_import_item *item, struct rf_buf *bytes)
     bool          is_text = item->key_name == names[KEY];
     rf_buf_clear(bytes);
     if (rf_plain_text(item->key, is_text ? bytes : &base64) != NULL ||
-        (!is_text && !rf_plain_base64(rf_buf_slice(&base64), bytes))) {
+        (!is_text && !rf_base64_append(rf_buf_slice(&base64), bytes))) {
         rf_buf_append_slice(bytes, item->key);
     }
     bytes->failed = bytes->failed || base64.failed;

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "cli/command/request.h"
-#include "cli/items/plain.h"
 #include "cli/term/output.h"
+#include "http/base64.h"
 
 #define BATCH_OPS 1000u /* the most that a node takes, and that a page has */
 
@@ -78,7 +78,7 @@ static bool spare_items(const struct deletion *deletion, json_t *items)
         json_t *item = json_array_get(items, i), *key = json_object_get(item, "key");
         rf_buf_set(&bytes, rf_slice(json_string_value(key), json_string_length(key)));
         good = key != NULL ? !bytes.failed
-                           : rf_plain_base64(rf_slice_str(rf_cli_text(item, "key_b64")), &bytes);
+                           : rf_base64_append(rf_slice_str(rf_cli_text(item, "key_b64")), &bytes);
         if (!good) {
             rf_notice("a key of the listing cannot be read");
         } else if (deletion->keeps(deletion->context, rf_buf_slice(&bytes))) {

@@ -57,15 +57,6 @@ void rf_plain_append(struct rf_slice value, struct rf_buf *to)
     }
 }
 
-bool rf_plain_base64(struct rf_slice text, struct rf_buf *bytes)
-{
-    uint8_t *to = rf_buf_reserve(bytes, text.size + 1);
-    size_t   size = 0;
-    bool     good = to != NULL && rf_ok(rf_base64_read(text, to, &size));
-    bytes->size += good ? size : 0;
-    return good;
-}
-
 /* ---- Parts of a document ---- */
 
 struct rf_slice rf_plain_member(struct rf_slice object, const char *name, bool *is_twice)

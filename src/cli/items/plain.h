@@ -11,8 +11,6 @@ bool rf_plain_pass(struct rf_scan *scan);
 const char *rf_plain_text(struct rf_slice string, struct rf_buf *content);
 /* Appends a checked JSON value: as it is, or without white space if it has several lines, whose ends depend on the editor. */
 void rf_plain_append(struct rf_slice value, struct rf_buf *to);
-/* Appends the bytes of base64, as rf_base64_read takes it. False: it is none, or there is no memory. */
-bool rf_plain_base64(struct rf_slice text, struct rf_buf *bytes);
 /* The last member of this name, as it is written. Empty: there is none. @param is_twice is set if there are several; may be NULL */
 struct rf_slice rf_plain_member(struct rf_slice object, const char *name, bool *is_twice);
 /* The same for the value to which a JSON Pointer leads; "-" is an array's last element. */

@@ -3,6 +3,7 @@
 #include "server/api/feed/feed_private.h"
 #include "server/api/table_lookup.h"
 #include "server/http/admit.h"
+#include "server/http/quota.h"
 
 struct rf_buf *rf_feed_new_line(struct rf_feed *feed)
 {
@@ -80,6 +81,11 @@ bool rf_feed_answer_page(struct rf_feed *feed, const struct rf_table *table)
     }
     if (keys.cursor_size != 0) {
         memcpy(keys.cursor, feed->cursor.place.data, keys.cursor_size);
+    }
+    feed->rc = rf_quota_table(feed->exchange, table, feed->detail);
+    if (feed->rc != RF_OK) {
+        rf_feed_answer(feed);
+        return true;
     }
     return rf_api_list_as(feed->exchange, table, &keys, feed->as_ndjson, put_page);
 }

@@ -135,7 +135,7 @@ bool rf_feed_mark_take(struct rf_feed_mark *mark, struct rf_slice position, stru
     struct rf_change_position decoded;
     rf_buf_clear(&mark->position);
     return rf_slice_number(horizon, &mark->horizon_ms) &&
-           rf_feed_take_base64(rf_feed_unquoted(position), &mark->position) &&
+           rf_base64_append(rf_feed_unquoted(position), &mark->position) &&
            (mark->position.size == 0 ||
             rf_change_position_decode(rf_buf_slice(&mark->position), &decoded));
 }
@@ -204,7 +204,7 @@ static struct rf_result take_json(struct rf_slice json, struct rf_slice prefix,
     struct rf_slice values[N_NAMES] = {0};
     if (!rf_scan_members(json, names, N_NAMES, values) || values[MEMBERS].size == 0 ||
         number_or_zero(values[STAGE]) > RF_FEED_IN_LISTING ||
-        !rf_feed_take_base64(rf_feed_unquoted(values[PREFIX]), scratch)) {
+        !rf_base64_append(rf_feed_unquoted(values[PREFIX]), scratch)) {
         return rf_result(RF_CORRUPT);
     }
     if (!rf_slice_eq(rf_buf_slice(scratch), prefix)) {
@@ -222,8 +222,8 @@ static struct rf_result take_json(struct rf_slice json, struct rf_slice prefix,
     snprintf(cursor->table, sizeof(cursor->table), "%.*s", (int)table.size,
              (const char *)table.data);
     rf_buf_clear(scratch);
-    return rf_feed_take_base64(rf_feed_unquoted(values[PLACE]), &cursor->place) &&
-                   rf_feed_take_base64(rf_feed_unquoted(values[REGIONS]), scratch)
+    return rf_base64_append(rf_feed_unquoted(values[PLACE]), &cursor->place) &&
+                   rf_base64_append(rf_feed_unquoted(values[REGIONS]), scratch)
                ? take_members(values, rf_buf_slice(scratch), cursor)
                : rf_result(RF_CORRUPT);
 }
@@ -235,7 +235,7 @@ struct rf_result rf_feed_cursor_decode(struct rf_slice text, struct rf_slice pre
     struct rf_result result = rf_result(text.size == 0 ? RF_OK : RF_CORRUPT);
     *ret_cursor = (struct rf_feed_cursor){0};
     if (rf_slice_starts_with(text, rf_slice_str(FORMAT)) &&
-        rf_feed_take_base64(rf_slice(text.data + 1, text.size - 1), &json)) {
+        rf_base64_append(rf_slice(text.data + 1, text.size - 1), &json)) {
         result = take_json(rf_buf_slice(&json), prefix, &scratch, ret_cursor);
     }
     result = json.failed || scratch.failed ? rf_result(RF_NO_MEMORY) : result;

@@ -28,15 +28,9 @@ static void drop_round(struct rf_feed *feed)
 
 /* ---- Waiting ---- */
 
-static void wake_at(struct rf_feed *feed, uint64_t due_us)
-{
-    feed->due_us = due_us;
-    rf_watch_wake_at(feed->timer.watch, due_us);
-}
-
 static void rest_until(struct rf_feed *feed, uint64_t due_us)
 {
-    wake_at(feed, due_us < feed->ends_us ? due_us : feed->ends_us);
+    rf_feed_wake_at(feed, due_us < feed->ends_us ? due_us : feed->ends_us);
 }
 
 static void rest_briefly(struct rf_feed *feed)
@@ -67,7 +61,7 @@ static void on_wake(struct rf_item_op *timer)
     uint64_t        now_us = rf_feed_now(feed).mono_us;
     bool            is_due = now_us >= feed->due_us;
     if (feed->round.n_asked != 0) {
-        wake_at(feed, is_due ? now_us + PACE_US : feed->due_us);
+        rf_feed_wake_at(feed, is_due ? now_us + PACE_US : feed->due_us);
         if (is_due) {
             rf_feed_leave_late_logs(feed);
         }
@@ -172,7 +166,7 @@ static void on_logs(struct rf_feed *feed)
     struct rf_feed_cursor      *cursor = &feed->cursor;
     const struct rf_feed_round *round = &feed->round;
     const struct rf_ring       *ring = round->view->ring;
-    wake_at(feed, UINT64_MAX);
+    rf_feed_wake_at(feed, UINT64_MAX);
     if (cursor->stage != RF_FEED_IN_ROUND) {
         cursor->next_time_ms =
             rf_feed_is_covered(cursor, ring, round->table, rf_feed_is_at_end) ? round->time_ms : 0;

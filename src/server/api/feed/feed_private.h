@@ -5,6 +5,7 @@
 #include "server/api/feed/rules.h"
 #include "server/api/items/items.h"
 #include "server/api/items/list_place.h"
+#include "server/http/watch.h"
 
 struct rf_feed;
 typedef void rf_feed_step(struct rf_feed *feed);
@@ -65,6 +66,12 @@ static inline struct rf_feed *rf_feed_of(const struct rf_item_op *op)
 static inline struct rf_time rf_feed_now(const struct rf_feed *feed)
 {
     return rf_loop_now(&feed->host->base.loop);
+}
+
+static inline void rf_feed_wake_at(struct rf_feed *feed, uint64_t due_us)
+{
+    feed->due_us = due_us;
+    rf_watch_wake_at(feed->timer.watch, due_us);
 }
 
 /* --- request.c */

@@ -3,11 +3,11 @@
 
 #include "format/codec.h"
 #include "http/base64.h"
+#include "http/client.h"
 #include "http/scan.h"
 #include "server/api/feed/feed_private.h"
 #include "server/api/feed/values.h"
 #include "server/http/relay.h"
-#include "server/http/watch.h"
 #include "storage/wal/change_reader.h"
 
 #define PATIENCE_US 500000u       /* with members for which the others can stand in */
@@ -62,9 +62,7 @@ static bool ask_other(struct rf_feed *feed, uint64_t node,
                   (unsigned long long)feed->round.horizon_ms);
     rf_base64_encode_url(&target, rf_buf_slice(&bytes));
     rf_buf_append_str(&target, "&prefix=");
-    for (size_t i = 0; i < feed->prefix.size; i++) {
-        rf_buf_printf(&target, "%%%02X", feed->prefix.bytes[i]);
-    }
+    rf_http_encode(&target, rf_list_key(&feed->prefix));
     bool is_asked =
         !target.failed && !bytes.failed && !feed->credentials.failed &&
         rf_relay_get(feed->host, node, rf_buf_slice(&target), rf_buf_slice(&feed->credentials),
@@ -96,9 +94,8 @@ static void ask(struct rf_feed *feed, struct rf_feed_member *member)
     if (is_asked) {
         member->log = RF_FEED_ASKED;
         round->n_asked++;
-        feed->due_us =
-            rf_feed_now(feed).mono_us + (round->seeks_end ? SEEK_PATIENCE_US : PATIENCE_US);
-        rf_watch_wake_at(feed->timer.watch, feed->due_us);
+        rf_feed_wake_at(feed, rf_feed_now(feed).mono_us +
+                                  (round->seeks_end ? SEEK_PATIENCE_US : PATIENCE_US));
     } else {
         pass_over(feed, member);
     }
@@ -195,7 +192,7 @@ static bool take_key(struct rf_feed_round *round, struct rf_slice change)
     rf_put_u16(&round->keys, 0);
     bool is_key = rf_scan_members(change, forms, 2, key) &&
                   (key[0].size != 0 ? rf_feed_take_text(key[0], &round->keys)
-                                    : rf_feed_take_base64(rf_feed_unquoted(key[1]), &round->keys));
+                                    : rf_base64_append(rf_feed_unquoted(key[1]), &round->keys));
     size_t size = round->keys.size - before - 2;
     if (!is_key || round->keys.failed || size == 0 || size > RF_KEY_MAX) {
         round->keys.size = before;

@@ -107,7 +107,7 @@ static struct rf_item_op make_read(const struct rf_feed *feed, struct rf_slice k
         .on_reply = on_item};
 }
 
-/* Each read but the first counts as a request for the rates of role and table. */
+/* Each read counts as a request for the rates of role and table. The first one has been counted already. */
 static uint32_t size_wave(struct rf_feed *feed)
 {
     const struct rf_feed_round *round = &feed->round;
@@ -182,7 +182,15 @@ void rf_feed_read_items(struct rf_feed *feed, rf_feed_step *then)
     } else {
         sort_keys(feed);
     }
-    read_wave(feed);
+    /* The table's rate is for its items: an idle reader must not use it up. */
+    if (feed->round.n_done != 0) {
+        feed->rc = rf_quota_table(feed->exchange, feed->round.table, feed->detail);
+    }
+    if (feed->rc == RF_OK) {
+        read_wave(feed);
+    } else {
+        then(feed);
+    }
 }
 
 /* ---- Notices ---- */

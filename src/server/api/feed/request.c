@@ -8,7 +8,6 @@
 #include "server/api/table_lookup.h"
 #include "server/http/access.h"
 #include "server/http/connection.h"
-#include "server/http/quota.h"
 #include "server/http/relay.h"
 
 /* The members behind WAIT are those of an answer's last line, which may come back as it is. */
@@ -135,7 +134,7 @@ static const struct rf_table *take_table(struct rf_exchange *exchange, struct rf
     if (table != NULL) {
         item->rc = table->restoring                 ? RF_TABLE_RESTORING
                    : table->side[0].serving == NULL ? RF_QUORUM_UNAVAILABLE
-                                                    : rf_quota_table(exchange, table, item->detail);
+                                                    : RF_OK;
     }
     return item->rc == RF_OK ? table : NULL;
 }

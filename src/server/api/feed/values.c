@@ -3,7 +3,7 @@
 #include <jansson.h>
 
 #include "base/hex.h"
-#include "http/base64.h"
+#include "format/codec.h"
 
 static bool is_string(struct rf_slice value)
 {
@@ -34,26 +34,11 @@ bool rf_feed_take_text(struct rf_slice value, struct rf_buf *to)
     return !to->failed;
 }
 
-bool rf_feed_take_base64(struct rf_slice text, struct rf_buf *to)
-{
-    size_t size = 0;
-    if (text.size != 0 && (rf_buf_reserve(to, text.size) == NULL ||
-                           !rf_ok(rf_base64_read(text, to->data + to->size, &size)))) {
-        return false;
-    }
-    to->size += size;
-    return true;
-}
-
 uint64_t rf_feed_id(struct rf_slice text)
 {
-    uint8_t  bytes[8];
-    uint64_t id = 0;
-    if (text.size == 2 * sizeof(bytes) &&
-        rf_hex_read((const char *)text.data, sizeof(bytes), bytes)) {
-        for (size_t i = 0; i < sizeof(bytes); i++) {
-            id = id << 8 | bytes[i];
-        }
-    }
-    return id;
+    uint8_t bytes[8];
+    return text.size == 2 * sizeof(bytes) &&
+                   rf_hex_read((const char *)text.data, sizeof(bytes), bytes)
+               ? __builtin_bswap64(rf_load_le(bytes, sizeof(bytes)))
+               : 0;
 }

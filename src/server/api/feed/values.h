@@ -9,8 +9,6 @@
 struct rf_slice rf_feed_unquoted(struct rf_slice value);
 /* Appends the bytes of a string. */
 RF_CHECKED bool rf_feed_take_text(struct rf_slice value, struct rf_buf *to);
-/* Appends the bytes that a text in base64 stands for. */
-RF_CHECKED bool rf_feed_take_base64(struct rf_slice text, struct rf_buf *to);
 /* A text of 16 hex digits; 0 if it is none. */
 uint64_t rf_feed_id(struct rf_slice text);
 
