@@ -53,7 +53,7 @@ def follow(cluster: Cluster, keys: int) -> tuple[float, float]:
 
 def idle_cost(rig: Rig) -> Figure:
     """Turns with and without a reader alternate, because the nodes' own work varies. The reader has the URLs of all nodes."""
-    n_nodes, n_turns, turn_s = (60, 3, 16) if rig.full else (12, 2, 16)
+    n_nodes, n_turns, turn_s = (32, 3, 16) if rig.full else (12, 2, 16)
     with rig.cluster(nodes=n_nodes) as cluster:
         def cpu_ms_per_s() -> float:
             before, began = cluster.cpu_seconds(), time.perf_counter()

@@ -147,6 +147,8 @@ bool rf_message_check(const struct rf_message *message)
         return true;
     case RF_MSG_HELLO: /* for the host */
     case RF_MSG_REPORT:
+    case RF_MSG_COLLECT:
+    case RF_MSG_COLLECT_ACK:
     case RF_MSG_RELOAD:
     default:
         return false;

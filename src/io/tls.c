@@ -327,6 +327,18 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
     }
 }
 
+/* For a certificate that comes without a chain, OpenSSL builds and verifies one in every handshake, and sends the root along. The peer
+ * has the root, and would decode and keep a copy for each link. If no chain can be built now, OpenSSL goes on that way. */
+static void build_chain_once(SSL_CTX *context)
+{
+    STACK_OF(X509) *given = NULL;
+    SSL_CTX_get0_chain_certs(context, &given);
+    if (given == NULL && SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_NO_ROOT) == 1) {
+        SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+    }
+    ERR_clear_error();
+}
+
 struct rf_result rf_tls_context(enum rf_tls_role role, const char *ca, const char *cert,
                                 const char *key, SSL_CTX **ret_context, char ret_why[256])
 {
@@ -344,6 +356,9 @@ struct rf_result rf_tls_context(enum rf_tls_role role, const char *ca, const cha
     }
     if (role == RF_TLS_HTTPS && ca != NULL) { /* browsers then offer only certificates of this CA */
         SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(ca));
+    }
+    if (role == RF_TLS_PEER_SERVER || role == RF_TLS_PEER_CLIENT) {
+        build_chain_once(context);
     }
     *ret_context = context;
     return rf_result(RF_OK);
@@ -415,6 +430,16 @@ const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context)
         }
     }
     return NULL;
+}
+
+uint64_t rf_tls_peer_end_ms(const SSL *ssl)
+{
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
+    int64_t now_s = time(NULL), left_s = FAR_S;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        left_s = earlier(left_s, seconds_until(X509_get0_notAfter(sk_X509_value(chain, i))));
+    }
+    return (uint64_t)(now_s + left_s) * 1000;
 }
 
 /* ---- Identity ----------------------------------------------------------------------------- */

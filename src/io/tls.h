@@ -50,6 +50,8 @@ bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context);
 /* Why an open connection with another node must end: a certificate of its chain has expired, or a list of the context revokes it.
  * A constant; NULL: it may go on. Call it after the handshake. Thread: that of the context. */
 const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context);
+/* When the first certificate of the peer's chain expires, by the wall clock. */
+uint64_t rf_tls_peer_end_ms(const SSL *ssl);
 
 /* A node's files (PEM). crl: "" without one; client_cert and client_key: "" when the others serve HTTPS,
  * too. */

@@ -640,7 +640,7 @@ static void start_control(struct rf_sim *sim, struct rf_sim_node *node)
         .cluster = node->cluster,
         .state = node->is_first ? rf_buf_slice(&sim->state) : rf_slice(NULL, 0),
         .pool = sim->pool,
-        .release = RF_RELEASE(0, 2, 0),
+        .release = RF_RELEASE(0, 4, 0),
         .features = RF_FEATURES,
     };
     struct rf_row state = {0};

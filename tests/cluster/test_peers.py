@@ -3,6 +3,7 @@ alert."""
 import shutil
 import socket
 import ssl
+import subprocess
 
 import pytest
 from harness.cluster import Cluster, free_ports, until
@@ -57,6 +58,13 @@ def test_expired_certificate(shared, tmp_path):
     """An expired certificate is refused."""
     cert = make_cert(shared.dir, "ringfort://dev/node/n9", tmp_path / "leaf", days=-1)
     refused(shared, cert, hello("n9"), "certificate has expired")
+
+
+def test_the_root_is_not_sent(shared):
+    """Each peer has it, and would keep a copy for every link."""
+    shown = subprocess.run(["openssl", "s_client", "-showcerts", "-connect", f"127.0.0.1:{shared.nodes[0].port + 1}"], input="", text=True,
+                           capture_output=True, timeout=60)
+    assert shown.stdout.count("BEGIN CERTIFICATE") == 1
 
 
 def revoke(folder, cert):

@@ -5,6 +5,8 @@
 #include "core/control/machine.h"
 #include "core/message_check.h"
 
+#define HURRY_US (3u * RF_SECOND_US)
+
 uint64_t rf_control_cluster(const struct rf_control *control)
 {
     return control->cluster;
@@ -23,13 +25,11 @@ const struct rf_member *rf_control_member(const struct rf_control *control, uint
 
 bool rf_control_find(const struct rf_control *control, uint64_t node, uint32_t *ret_index)
 {
-    for (uint32_t i = 0; i < rf_control_n_members(control); i++) {
-        if (rf_control_member(control, i)->node == node) {
-            *ret_index = i;
-            return true;
-        }
+    const struct rf_node_entry *entry = rf_members_find(&control->members, node);
+    if (entry != NULL) {
+        *ret_index = (uint32_t)(entry - control->members.entries);
     }
-    return false;
+    return entry != NULL;
 }
 
 bool rf_control_has_alive(const struct rf_control *control, uint64_t node)
@@ -229,6 +229,8 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         break;
     case RF_MSG_HELLO:
     case RF_MSG_REPORT:
+    case RF_MSG_COLLECT:
+    case RF_MSG_COLLECT_ACK:
     case RF_MSG_RELOAD:
     case RF_MSG_WRITE:
     case RF_MSG_UPDATE:
@@ -287,6 +289,16 @@ static void on_storage(struct rf_control *control, enum rf_storage_state storage
     }
 }
 
+/* Between the rounds of a node that cannot serve yet. If that has lasted for seconds, the others may be busy with hundreds like it. */
+static uint64_t hurried_interval_us(const struct rf_control *control)
+{
+    uint64_t half_us = control->config.gossip_interval_us / 2;
+    bool     has_lasted = control->now.mono_us - control->calls.began_us > HURRY_US;
+    return !has_lasted || half_us < RF_FORM_INTERVAL_US ? RF_FORM_INTERVAL_US
+           : half_us < RF_SECOND_US                     ? half_us
+                                                        : RF_SECOND_US;
+}
+
 static void round_if_due(struct rf_control *control)
 {
     if (control->now.mono_us < control->next_round_us || control->twin.silent) {
@@ -298,14 +310,15 @@ static void round_if_due(struct rf_control *control)
         return;
     }
     if (control->cluster == 0) {
-        control->next_round_us = control->now.mono_us + RF_FORM_INTERVAL_US;
+        control->next_round_us = control->now.mono_us + hurried_interval_us(control);
         rf_forming_round(control);
         return;
     }
     control->next_round_us = control->now.mono_us + control->config.gossip_interval_us;
     if (control->clock_watch.verdict.state == RF_CLOCK_UNKNOWN || control->twin.unconfirmed) {
         control->next_round_us =
-            control->now.mono_us + RF_FORM_INTERVAL_US; /* sooner: clients wait for an exchange */
+            control->now.mono_us +
+            hurried_interval_us(control); /* sooner: clients wait for an exchange */
     }
     if (control->members.self != RF_NO_MEMBER) {
         rf_members_beat_self(&control->members);

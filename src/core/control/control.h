@@ -12,6 +12,7 @@
 #include "ring/map.h"
 
 #define RF_SEEDS_MAX 32u
+#define RF_SMALL_CLUSTER_MAX 64u /* members; beyond so many, a node no longer talks to all others */
 
 struct rf_control;
 
@@ -98,6 +99,11 @@ uint64_t rf_control_silence_us(const struct rf_control *control, uint32_t index)
 
 /* The member's release (RF_RELEASE), as it has said last; 0: it has not yet. */
 uint32_t rf_control_release(const struct rf_control *control, uint32_t index);
+/* A voter that passes on what the members of a large cluster have told it. Each turn has the next one. 0: the cluster is small, or
+ * no such voter answers. */
+uint64_t rf_control_collector(const struct rf_control *control, uint32_t turn);
+/* Whether the member's release has collectors. */
+bool rf_control_uses_collectors(const struct rf_control *control, uint32_t index);
 /* The feature check. Returns the name of a member that lacks one of the features, or has not said that it has them. NULL: they may be
  * used. Valid until the next step. @param live_only members that are down do not count */
 const char *rf_control_lacks(const struct rf_control *control, uint32_t features, bool live_only);

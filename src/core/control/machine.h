@@ -19,6 +19,7 @@
 #include "core/control/gossip/member_codec.h"
 #include "core/control/gossip/members.h"
 #include "core/control/streaming/move.h"
+#include "core/control/gossip/neighbours.h"
 #include "core/control/topology/proposals.h"
 #include "core/control/rates.h"
 #include "core/control/gossip/reach.h"

@@ -48,6 +48,12 @@ static const char *keep_address(struct rf_control_host *host, const char *addres
     return copy;
 }
 
+/* An operator waits for changes of the map and of plugins, and clients for their share of a rate. */
+static bool is_routine(enum rf_message_kind kind)
+{
+    return kind != RF_MSG_MAP && kind != RF_MSG_RELOAD && kind != RF_MSG_RATE;
+}
+
 static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_kind kind,
                        const struct rf_effect *effect)
 {
@@ -58,7 +64,8 @@ static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_k
          .as.frame = {.node = effect->node,
                       .link = effect->as.message.link,
                       .blob = blob,
-                      .text = effect->text},
+                      .text = effect->text,
+                      .is_routine = is_routine(effect->as.message.kind)},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);
@@ -70,6 +77,12 @@ void rf_control_host_send(struct rf_control_host *host, uint64_t node,
 {
     struct rf_effect effect = {.kind = RF_FX_SEND, .node = node, .as.message = *message};
     mail_frame(host, rf_link_thread(host->base.server, node), RF_MAIL_SEND, &effect);
+}
+
+void rf_control_host_answer(struct rf_control_host *host, const struct rf_message *message)
+{
+    struct rf_effect effect = {.kind = RF_FX_ANSWER, .as.message = *message};
+    mail_frame(host, rf_link_handle_thread(message->link), RF_MAIL_ANSWER, &effect);
 }
 
 static void send_to_address(struct rf_control_host *host, struct rf_effect *effect)
@@ -602,7 +615,8 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
         rf_plugin_reload_take(host, &event.as.message);
         rf_blob_drop(event.as.message.row.blob);
         return;
-    } else if (event.as.message.kind == RF_MSG_REPORT) {
+    } else if (event.as.message.kind == RF_MSG_REPORT || event.as.message.kind == RF_MSG_COLLECT ||
+               event.as.message.kind == RF_MSG_COLLECT_ACK) {
         rf_reports_take(host, &event.as.message);
         rf_blob_drop(event.as.message.row.blob);
         return;

@@ -56,6 +56,8 @@ void rf_control_host_publish(struct rf_control_host *host);
 /* Sends a message of the host, which is borrowed. It may be lost. Thread: control. */
 void rf_control_host_send(struct rf_control_host *host, uint64_t node,
                           const struct rf_message *message);
+/* The same on the link that the message names. */
+void rf_control_host_answer(struct rf_control_host *host, const struct rf_message *message);
 /* Name of a member; "?" when there is none with that id. Borrowed until the next event. Thread: control. */
 const char *rf_control_host_name(const struct rf_control_host *host, uint64_t node);
 /* Runs the control thread on the calling (main) thread, until the server has stopped. */

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/name.h"
 #include "base/rng.h"
+#include "core/control/control.h"
 #include "core/control/gossip/member_pool.h"
 #include "core/lag.h"
 #include "io/clock.h"
@@ -31,11 +32,12 @@
 #define STRANGER_MAX 4096u              /* bytes of a frame from a node that is no member */
 #define SEED_MAX (2u * 1024 * 1024)     /* bytes of a seed's answer, which lists all members */
 #define HELLO_MAX_US 5000000u           /* from dial or accept to the other side's hello */
+#define BUSY_HELLO_MAX_US 30000000u     /* the same if that side may only be busy */
+#define UNCROWDED_MAX 16u               /* members whose handshakes can all run at once */
 #define STRANGERS_MAX 512u              /* accepted links without a hello yet */
 #define ACCEPTED_MAX (RF_LINKS_MAX / 2) /* so that others cannot take the places of our dials */
 #define FOREIGN_CLUSTER "it belongs to a cluster of another name"
 #define FOREIGN_ID "it speaks with the node id of another member"
-#define GREETED_MAX 64u /* members; a larger cluster dials links on demand */
 #define SIDE_THREADS 3u /* for each member; a node with fewer has no side links */
 #define SEED_ATTEMPTS                                                                              \
     5u /* failed dials (about a second) before a warning; seeds may still be starting */
@@ -44,28 +46,33 @@
 
 _Static_assert(RF_BUNDLE_BYTES <= STRANGER_MAX, "a node that joins may send bundles");
 
-enum link_state { LINK_IDLE, LINK_DIALING, LINK_UP };
+enum link_state { LINK_IDLE, LINK_QUEUED, LINK_DIALING, LINK_UP };
 
 struct rf_link {
+    struct rf_dial_place  place; /* first: the queue's answer is cast back */
     struct rf_shard_host *host;
-    struct rf_conn       *conn; /* NULL while idle */
+    struct rf_conn       *conn; /* NULL while idle or queued */
     enum link_state       state;
     bool                  dialed;
-    bool                  of_member;  /* `address` is that of a member */
-    bool                  refused;    /* being closed: further frames are ignored */
-    bool                  main_is_up; /* of a side link */
+    bool                  of_member;   /* `address` is that of a member */
+    bool                  refused;     /* being closed: further frames are ignored */
+    bool                  was_overdue; /* a dial since the last hello */
+    bool                  main_is_up;  /* of a side link */
     uint32_t              slot;
-    uint64_t        node; /* dialed: the node that was asked for; accepted: the one of its hello */
-    const char     *address;   /* dialed by address (first contact), else NULL */
-    char            name[64];  /* of the other side, from its certificate */
-    uint64_t        name_hash; /* of that */
-    struct rf_buf   pending;   /* frames that wait for the link */
-    struct rf_lag   lag;       /* of the other side's requests */
-    uint64_t        begun_us;  /* dialed or accepted, while there is no hello yet */
-    uint64_t        retry_at_us;
-    uint32_t        failures; /* in a row */
-    uint32_t        attempt;  /* dials that did not lead to a hello, since the last that did */
-    char            dialed_at[RF_ADDR_MAX + 1];
+    uint64_t      node;    /* dialed: the node that was asked for; accepted: the one of its hello */
+    const char   *address; /* dialed by address (first contact), else NULL */
+    char          name[64];  /* of the other side, from its certificate */
+    uint64_t      name_hash; /* of that */
+    struct rf_buf pending;   /* frames that wait for the link */
+    struct rf_lag lag;       /* of the other side's requests */
+    uint64_t      begun_us;  /* dialed or accepted, while there is no hello yet */
+    const SSL_CTX
+            *checked_with;   /* the certificates were good by this context's revocation lists … */
+    uint64_t valid_until_ms; /* … and the first of them expires then */
+    uint64_t retry_at_us;
+    uint32_t failures; /* in a row */
+    uint32_t attempt;  /* dials that did not lead to a hello, since the last that did */
+    char     dialed_at[RF_ADDR_MAX + 1];
     struct rf_link *next; /* dialed by node id: in its bucket of `dialed` */
 };
 
@@ -126,7 +133,10 @@ static void free_link(struct rf_link *link)
 }
 
 static struct rf_link *find_dialed(struct rf_shard_host *host, uint64_t node);
-static struct rf_link *dialed_link(struct rf_shard_host *host, uint64_t node, const char *address);
+static struct rf_link *dialed_link(struct rf_shard_host *host, uint64_t node, const char *address,
+                                   bool is_routine);
+
+static void begin_dials(struct rf_shard_host *host);
 
 /* ---- Link state for the machines ---------------------------------------------------------- */
 
@@ -266,7 +276,7 @@ void rf_link_seen(struct rf_shard_host *host, uint64_t node)
     if (link != NULL && link->conn == NULL && !is_side(link)) {
         link->retry_at_us = 0;
         link->failures = 0;
-        (void)dialed_link(host, node, NULL);
+        (void)dialed_link(host, node, NULL, true);
     }
 }
 
@@ -314,7 +324,11 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
     link->state = LINK_UP;
     link->failures = 0;
     link->attempt = 0;
+    link->was_overdue = false;
+    link->checked_with = NULL;
     rf_conn_confirm(link->conn);
+    rf_dial_queue_remove(&link->place);
+    begin_dials(link->host);
     rf_log(RF_LOG_DEBUG, "peer_link_up", "peer=%s dialed=%d wire=%u", link->name, link->dialed,
            rf_wire_agree(rf_wire_versions, hello.speaks));
     if (link->dialed) {
@@ -523,6 +537,8 @@ static void on_close(struct rf_conn *conn, const char *why)
         free_link(link);
         return;
     }
+    rf_dial_queue_remove(&link->place);
+    begin_dials(host);
     rf_buf_fini(&link->pending);
     link->failures++;
     link->retry_at_us = rf_clock_now().mono_us + rf_rng_backoff(&host->peers.rng, RETRY_MIN_US,
@@ -582,16 +598,53 @@ static bool may_accept(const struct rf_shard_host *host)
     return accepted < ACCEPTED_MAX;
 }
 
+static bool is_crowded(const struct rf_shard_host *host)
+{
+    const struct rf_view *view = rf_shard_view(host->shard);
+    return view != NULL && view->ring->n_members > UNCROWDED_MAX;
+}
+
+static bool is_dead(const struct rf_link *link)
+{
+    const struct rf_view *view = rf_shard_view(link->host->shard);
+    uint16_t member = view == NULL ? RF_NO_MEMBER : rf_ring_by_node(view->ring, link->node);
+    return member != RF_NO_MEMBER && !rf_shard_alive(link->host->shard, member);
+}
+
+/* A handshake that is given up and begun again doubles the work of a peer that is merely busy. A node that is just starting does not
+ * know the size of its cluster. A member that has died meanwhile makes room in its lane. */
+static bool is_overdue(const struct rf_link *link, uint64_t now_us)
+{
+    bool may_be_busy =
+        rf_shard_view(link->host->shard) == NULL
+            ? link->was_overdue
+            : is_crowded(link->host) && (link->place.lane != RF_DIAL_ROUTINE || !is_dead(link));
+    bool has_begun = !SSL_in_before(rf_conn_ssl(link->conn));
+    return now_us - link->begun_us > (may_be_busy && has_begun ? BUSY_HELLO_MAX_US : HELLO_MAX_US);
+}
+
+/* Reading the certificates of thousands of links is too dear for every sweep. */
+static const char *certificate_fault(struct rf_link *link, uint64_t now_ms)
+{
+    if (link->checked_with == link->host->peers.server_tls && now_ms < link->valid_until_ms) {
+        return NULL;
+    }
+    link->checked_with = link->host->peers.server_tls;
+    link->valid_until_ms = rf_tls_peer_end_ms(rf_conn_ssl(link->conn));
+    return rf_tls_peer_fault(rf_conn_ssl(link->conn), link->checked_with);
+}
+
 void rf_links_sweep(struct rf_shard_host *host)
 {
-    uint64_t now_us = rf_clock_now().mono_us;
+    begin_dials(host);
+    struct rf_time now = rf_clock_now();
     for (uint32_t i = 0; i < host->peers.n_links; i++) {
         struct rf_link *link = host->peers.links[i];
         bool            up = link != NULL && link->state == LINK_UP && !link->refused;
-        const char     *fault =
-            up ? rf_tls_peer_fault(rf_conn_ssl(link->conn), host->peers.server_tls) : NULL;
+        const char     *fault = up ? certificate_fault(link, now.wall_ms) : NULL;
         if (link != NULL && link->conn != NULL && link->state != LINK_UP &&
-            now_us - link->begun_us > HELLO_MAX_US) {
+            is_overdue(link, now.mono_us)) {
+            link->was_overdue = true;
             rf_conn_abort(link->conn, "no hello in time");
         } else if (fault != NULL) {
             refuse_link(link, fault);
@@ -656,20 +709,36 @@ static void on_peer(void *user, int fd)
     rf_task_send(&host->base, to, &accepted->task);
 }
 
-static void dial(struct rf_link *link, const char *address)
+static void begin_dials(struct rf_shard_host *host)
 {
-    struct rf_shard_host *host = link->host;
+    uint64_t        now_us = rf_clock_now().mono_us;
+    struct rf_link *link = NULL;
+    while ((link = (struct rf_link *)rf_dial_queue_next(&host->peers.dials, now_us)) != NULL) {
+        link->state = LINK_DIALING;
+        link->refused = false;
+        link->begun_us = now_us;
+        link->conn =
+            rf_conn_dial(&host->base.loop, link->address != NULL ? link->address : link->dialed_at,
+                         host->peers.client_tls, &callbacks, link);
+        if (link->conn == NULL) {
+            link->state = LINK_IDLE;
+            rf_dial_queue_remove(&link->place);
+        }
+    }
+}
+
+static void dial(struct rf_link *link, const char *address, bool is_routine)
+{
     if (rf_clock_now().mono_us < link->retry_at_us) {
         return;
     }
-    link->state = LINK_DIALING;
-    link->refused = false;
-    link->begun_us = rf_clock_now().mono_us;
+    link->state = LINK_QUEUED;
     snprintf(link->dialed_at, sizeof(link->dialed_at), "%s", address);
-    link->conn = rf_conn_dial(&host->base.loop, address, host->peers.client_tls, &callbacks, link);
-    if (link->conn == NULL) {
-        link->state = LINK_IDLE;
-    }
+    rf_dial_queue_add(&link->host->peers.dials, &link->place,
+                      !is_routine || !is_crowded(link->host) ? RF_DIAL_URGENT
+                      : is_dead(link)                        ? RF_DIAL_DEAD
+                                                             : RF_DIAL_ROUTINE);
+    begin_dials(link->host);
 }
 
 /* ---- Sending ------------------------------------------------------------------------------ */
@@ -700,7 +769,8 @@ static struct rf_link *find_by_address(struct rf_shard_host *host, const char *a
     return NULL;
 }
 
-static struct rf_link *dialed_link(struct rf_shard_host *host, uint64_t node, const char *address)
+static struct rf_link *dialed_link(struct rf_shard_host *host, uint64_t node, const char *address,
+                                   bool is_routine)
 {
     struct rf_link *link =
         address == NULL ? find_dialed(host, node) : find_by_address(host, address);
@@ -717,14 +787,14 @@ static struct rf_link *dialed_link(struct rf_shard_host *host, uint64_t node, co
             *bucket_of(host, node) = link;
         }
     }
-    if (link->state == LINK_IDLE) {
+    if (link->conn == NULL) {
         const struct rf_view *view = rf_shard_view(host->shard);
         uint16_t member = view == NULL ? RF_NO_MEMBER : rf_ring_by_node(view->ring, node);
         if (address == NULL && member != RF_NO_MEMBER) {
             address = view->ring->members[member].peer_addr;
         }
         if (address != NULL) {
-            dial(link, address);
+            dial(link, address, is_routine);
         }
     }
     return link;
@@ -747,12 +817,12 @@ static void forget_address(struct rf_shard_host *host, uint64_t node, const char
 void rf_links_greet(struct rf_shard_host *host)
 {
     const struct rf_ring *ring = rf_shard_view(host->shard)->ring;
-    for (uint32_t m = 0; m < ring->n_members && ring->n_members <= GREETED_MAX; m++) {
+    for (uint32_t m = 0; m < ring->n_members && ring->n_members <= RF_SMALL_CLUSTER_MAX; m++) {
         uint64_t node = ring->members[m].node;
         if (node != rf_db_node(host->base.server->db) && ring->members[m].state != RF_MEMBER_LEFT &&
             rf_link_thread(host->base.server, node) == host->base.number) {
             forget_address(host, node, ring->members[m].peer_addr);
-            (void)dialed_link(host, node, NULL);
+            (void)dialed_link(host, node, NULL, true);
         }
     }
 }
@@ -769,7 +839,7 @@ void rf_link_follow_main(struct rf_shard_host *host, uint64_t node, bool up)
 {
     /* The main link may be up before this thread has its first view. rf_link_choose_thread then dials later. */
     bool            wanted = up && (rf_shard_view(host->shard) == NULL || wants_side_links(host));
-    struct rf_link *link = wanted ? dialed_link(host, node, NULL) : find_dialed(host, node);
+    struct rf_link *link = wanted ? dialed_link(host, node, NULL, false) : find_dialed(host, node);
     if (link == NULL) {
         return;
     }
@@ -789,7 +859,7 @@ uint32_t rf_link_choose_thread(struct rf_shard_host *host, uint64_t node)
             return host->base.number;
         }
         if (wants_side_links(host)) {
-            (void)dialed_link(host, node, NULL);
+            (void)dialed_link(host, node, NULL, false);
         }
     }
     return rf_link_thread(host->base.server, node);
@@ -800,7 +870,7 @@ uint32_t rf_link_choose_thread(struct rf_shard_host *host, uint64_t node)
  * addresses. */
 static bool is_down(const struct rf_link *link)
 {
-    return link->conn == NULL && link->dialed_at[0] != 0;
+    return link->state == LINK_IDLE && link->dialed_at[0] != 0;
 }
 
 /* Returns the buffer to which a frame for the link is appended. NULL: the link is down or its backlog is full, and the
@@ -832,7 +902,7 @@ static void report_if_down(struct rf_link *link)
 
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle)
 {
-    struct rf_link *link = dialed_link(host, node, NULL);
+    struct rf_link *link = dialed_link(host, node, NULL, false);
     struct rf_buf  *room = room_on(link, bundle->messages[0]->is_optional);
     if (room != NULL) {
         rf_bundle_encode(room, bundle);
@@ -842,9 +912,9 @@ void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bun
 }
 
 void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame,
-                        bool is_optional)
+                        bool is_optional, bool is_routine)
 {
-    struct rf_link *link = dialed_link(host, node, NULL);
+    struct rf_link *link = dialed_link(host, node, NULL, is_routine);
     struct rf_buf  *room = room_on(link, is_optional);
     if (room != NULL) {
         rf_buf_append_slice(room, frame);
@@ -861,7 +931,7 @@ void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *ad
         link->retry_at_us = 0;
         link->of_member = true;
     }
-    struct rf_buf *room = room_on(dialed_link(host, 0, address), false);
+    struct rf_buf *room = room_on(dialed_link(host, 0, address, false), false);
     if (room != NULL) {
         rf_buf_append_slice(room, frame);
     }
@@ -905,6 +975,8 @@ void rf_links_close(struct rf_shard_host *host)
     for (uint32_t i = 0; i < host->peers.n_links; i++) {
         if (host->peers.links[i] != NULL && host->peers.links[i]->conn != NULL) {
             rf_conn_close(host->peers.links[i]->conn, "");
+        } else if (host->peers.links[i] != NULL) {
+            rf_dial_queue_remove(&host->peers.links[i]->place);
         }
     }
 }

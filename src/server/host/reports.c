@@ -6,12 +6,14 @@
 #include "base/mem.h"
 #include "core/control/gossip/member_pool.h"
 #include "core/request_id.h"
+#include "format/codec.h"
 #include "io/clock.h"
 #include "server/catalog/versions.h"
 #include "server/host/control_host.h"
 #include "server/host/region_lags.h"
 
 #define TOLD_PER_S 12u /* members: all of 60 get the figures of each window */
+#define PASSED_ON 24u  /* reports in a collector's answer */
 #define SECOND_US UINT64_C(1000000)
 #define VALID_MIN_S 10u
 #define KEPT_US (3600 * SECOND_US)
@@ -47,14 +49,27 @@ void rf_reports_fini(struct rf_reports *reports)
 
 /* ---- Reporters; with the lock ------------------------------------------------------------- */
 
-static struct rf_reporter *find_reporter(const struct rf_reports *reports, const char *name)
+/* The place of the name among the reporters, which are sorted. */
+static uint32_t place_of(const struct rf_reports *reports, const char *name)
 {
-    for (uint32_t i = 0; i < reports->n_reporters; i++) {
-        if (strcmp(reports->reporters[i]->name, name) == 0) {
-            return reports->reporters[i];
+    uint32_t low = 0;
+    for (uint32_t high = reports->n_reporters; low < high;) {
+        uint32_t middle = (low + high) / 2;
+        if (strcmp(reports->reporters[middle]->name, name) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
         }
     }
-    return NULL;
+    return low;
+}
+
+static struct rf_reporter *find_reporter(const struct rf_reports *reports, const char *name)
+{
+    uint32_t at = place_of(reports, name);
+    return at < reports->n_reporters && strcmp(reports->reporters[at]->name, name) == 0
+               ? reports->reporters[at]
+               : NULL;
 }
 
 static void clear_points(float (*values)[RF_SERIES], uint32_t n)
@@ -79,7 +94,10 @@ static struct rf_reporter *add_reporter(struct rf_reports *reports, const char *
     if (reporter != NULL) {
         snprintf(reporter->name, sizeof(reporter->name), "%s", name);
         clear_points(reporter->values, RF_HISTORY_POINTS);
-        list[reports->n_reporters++] = reporter;
+        uint32_t at = place_of(reports, name);
+        memmove((void *)(list + at + 1), (const void *)(list + at),
+                (reports->n_reporters++ - at) * sizeof(struct rf_reporter *));
+        list[at] = reporter;
     }
     return reporter;
 }
@@ -107,48 +125,105 @@ static void fill_point(float values[RF_SERIES], const uint64_t of[RF_FIGURES])
 
 /* ---- The control thread ------------------------------------------------------------------- */
 
-static void keep_figures(struct rf_reports *reports, const struct rf_member *member,
-                         const struct rf_figures *figures, struct rf_slice plugins)
+/* Keeps the report of the member at this index, unless it is damaged or a later one has come. */
+static void keep_report(struct rf_control_host *host, uint32_t index, struct rf_slice report,
+                        uint64_t age_us)
 {
+    struct rf_reports      *reports = &host->reports;
+    const struct rf_member *member = rf_control_member(host->control, index);
+    uint64_t                now_us = rf_clock_now().mono_us;
+    struct rf_figures       figures;
+    if (age_us > now_us || !rf_figures_decode(&report, &figures) || report.size > PLUGINS_MAX) {
+        return;
+    }
     uv_mutex_lock(&reports->lock);
     struct rf_reporter *reporter = find_reporter(reports, member->name);
     reporter = reporter != NULL ? reporter : add_reporter(reports, member->name);
-    if (reporter != NULL) {
+    if (reporter != NULL && now_us - age_us >= reporter->heard_us) {
         reporter->node = member->node;
-        reporter->heard_us = rf_clock_now().mono_us;
-        reporter->figures = *figures;
+        reporter->heard_us = now_us - age_us;
+        reporter->figures = figures;
         rf_buf_clear(&reporter->plugins);
-        rf_buf_append_slice(&reporter->plugins, plugins);
+        rf_buf_append_slice(&reporter->plugins, report);
     }
     uv_mutex_unlock(&reports->lock);
 }
 
-void rf_reports_take(struct rf_control_host *host, const struct rf_message *message)
+/* Answers as a collector. Only this thread changes the reporters, so it reads them without the lock. */
+static void pass_on(struct rf_control_host *host, const struct rf_message *question, uint64_t first)
 {
-    struct rf_figures figures;
-    uint32_t          i = 0;
-    struct rf_slice   rest = message->body;
-    if (rf_control_find(host->control, message->from, &i) &&
-        rf_member_name_hash(rf_control_member(host->control, i)->name) == message->from_name &&
-        rf_figures_decode(&rest, &figures) && rest.size <= PLUGINS_MAX) {
-        keep_figures(&host->reports, rf_control_member(host->control, i), &figures, rest);
+    struct rf_buf body = {0}, figures = {0};
+    for (uint32_t i = 0; i < PASSED_ON; i++) {
+        uint32_t index = (uint32_t)((first + i) % rf_control_n_members(host->control));
+        const struct rf_reporter *reporter =
+            find_reporter(&host->reports, rf_control_member(host->control, index)->name);
+        if (reporter != NULL && is_fresh(&host->reports, reporter) && !figures.failed) {
+            rf_buf_clear(&figures);
+            rf_figures_encode(&figures, &reporter->figures);
+            rf_put_u64(&body, reporter->node);
+            rf_put_varint(&body, rf_clock_now().mono_us - reporter->heard_us);
+            rf_put_varint(&body, figures.size + reporter->plugins.size);
+            rf_buf_append_slice(&body, rf_buf_slice(&figures));
+            rf_buf_append_slice(&body, rf_buf_slice(&reporter->plugins));
+        }
+    }
+    if (!body.failed && !figures.failed) {
+        rf_control_host_answer(host, &(struct rf_message){.kind = RF_MSG_COLLECT_ACK,
+                                                          .request_id = RF_CONTROL_SHARD,
+                                                          .link = question->link,
+                                                          .body = rf_buf_slice(&body)});
+    }
+    rf_buf_fini(&body);
+    rf_buf_fini(&figures);
+}
+
+static void take_passed(struct rf_control_host *host, struct rf_reader *reader)
+{
+    while (reader->rest.size != 0 && !reader->bad) {
+        uint64_t        node = rf_get_u64(reader);
+        uint64_t        age_us = rf_get_varint(reader);
+        struct rf_slice report = rf_get_bytes(reader, rf_get_varint(reader));
+        uint32_t        index = 0;
+        if (!reader->bad && node != rf_db_node(host->base.server->db) &&
+            rf_control_find(host->control, node, &index)) {
+            keep_report(host, index, report, age_us);
+        }
     }
 }
 
-/* Writes this node's report into an empty buffer, and keeps it as those of the others. The message borrows the buffer. */
+void rf_reports_take(struct rf_control_host *host, const struct rf_message *message)
+{
+    struct rf_reader reader = rf_reader(message->body);
+    uint32_t         sender = 0;
+    if (!rf_control_find(host->control, message->from, &sender) ||
+        rf_member_name_hash(rf_control_member(host->control, sender)->name) != message->from_name) {
+        return;
+    }
+    if (message->kind == RF_MSG_COLLECT_ACK) {
+        take_passed(host, &reader);
+        return;
+    }
+    if (message->kind == RF_MSG_COLLECT) {
+        pass_on(host, message, rf_get_varint(&reader));
+    }
+    if (!reader.bad) {
+        keep_report(host, sender, reader.rest, 0);
+    }
+}
+
+/* Appends this node's report, and keeps it as those of the others. The message borrows the buffer. */
 static struct rf_message make_report(struct rf_control_host *host, uint32_t self,
                                      struct rf_buf *body)
 {
-    rf_figures_encode(body, &host->reports.meter.figures);
     size_t at = body->size;
+    rf_figures_encode(body, &host->reports.meter.figures);
     rf_versions_encode(&host->base.server->catalog, body);
     rf_region_lags_encode(host, body);
-    if (!body->failed) {
-        keep_figures(&host->reports, rf_control_member(host->control, self),
-                     &host->reports.meter.figures, rf_slice(body->data + at, body->size - at));
-    }
+    struct rf_slice report =
+        body->failed ? rf_slice(NULL, 0) : rf_slice(body->data + at, body->size - at);
+    keep_report(host, self, report, 0);
     return (struct rf_message){
-        .kind = RF_MSG_REPORT, .request_id = RF_CONTROL_SHARD, .body = rf_buf_slice(body)};
+        .kind = RF_MSG_REPORT, .request_id = RF_CONTROL_SHARD, .body = report};
 }
 
 void rf_reports_hurry(struct rf_control_host *host, uint64_t node)
@@ -170,11 +245,21 @@ static void tell_members(struct rf_control_host *host, uint32_t self)
     struct rf_reports *reports = &host->reports;
     uint32_t           n = rf_control_n_members(host->control);
     struct rf_buf      body = {0};
-    struct rf_message  message = make_report(host, self, &body);
+    uint64_t           collector = rf_control_collector(host->control, reports->turn++);
+    reports->wanted = (reports->wanted + PASSED_ON) % n;
+    rf_put_varint(&body, reports->wanted);
+    struct rf_message message = make_report(host, self, &body);
+    if (collector != 0 && !body.failed) {
+        rf_control_host_send(host, collector,
+                             &(struct rf_message){.kind = RF_MSG_COLLECT,
+                                                  .request_id = RF_CONTROL_SHARD,
+                                                  .body = rf_buf_slice(&body)});
+    }
     for (uint32_t turn = 0; turn < n && turn < TOLD_PER_S && !body.failed; turn++) {
         uint32_t i = reports->told = (reports->told + 1) % n;
         if (i != self && rf_control_alive(host->control, i) &&
-            rf_control_release(host->control, i) >= FIRST_REPORTING) {
+            rf_control_release(host->control, i) >= FIRST_REPORTING &&
+            (collector == 0 || !rf_control_uses_collectors(host->control, i))) {
             rf_control_host_send(host, rf_control_member(host->control, i)->node, &message);
         }
     }

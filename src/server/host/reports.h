@@ -34,8 +34,10 @@ struct rf_reporter;
 
 struct rf_reports {
     struct rf_meter      meter;
-    uint32_t             told; /* index of the member that got the last report */
-    uv_mutex_t           lock; /* for the rest */
+    uint32_t             told;   /* index of the member that got the last report */
+    uint32_t             turn;   /* of the collectors */
+    uint32_t             wanted; /* index from which the last one was asked for reports */
+    uv_mutex_t           lock;   /* for the rest */
     struct rf_reporter **reporters;
     uint32_t             n_reporters;
     uint64_t             valid_us; /* for how long a report counts */
@@ -52,7 +54,7 @@ void rf_reports_begin(struct rf_control_host *host);
 void rf_reports_tick(struct rf_control_host *host, const struct rf_histogram *latencies);
 /* The plugins have changed: this node and that member, which may be the same, need not wait for the next tick. Thread: control. */
 void rf_reports_hurry(struct rf_control_host *host, uint64_t node);
-/* Takes a RF_MSG_REPORT, which is borrowed. Ignores one that is damaged or not from a member. Thread: control. */
+/* Takes a RF_MSG_REPORT, RF_MSG_COLLECT or RF_MSG_COLLECT_ACK, which is borrowed. Ignores one that is damaged or not from a member. Thread: control. */
 void rf_reports_take(struct rf_control_host *host, const struct rf_message *message);
 
 /* The last figures of a member. False: it has sent none of late. Thread: any. */

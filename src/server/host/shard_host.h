@@ -8,6 +8,7 @@
 #include "server/host/watches.h"
 #include "io/listener.h"
 #include "server/host/background.h"
+#include "server/host/dial_queue.h"
 #include "server/host/hot_keys.h"
 #include "server/host/large_groups.h"
 #include "server/host/large_writes.h"
@@ -42,8 +43,9 @@ struct rf_links {
     uint32_t             *generations; /* by slot */
     uint32_t              n_links;     /* slots in use up to here */
     struct rf_link       *dialed[256]; /* links dialed by node id: buckets of a hash table */
-    const struct rf_view *greeted;     /* the view whose members were dialed last */
-    struct rf_rng         rng;         /* for pauses before further dials */
+    struct rf_dial_queue  dials;
+    const struct rf_view *greeted; /* the view whose members were dialed last */
+    struct rf_rng         rng;     /* for pauses before further dials */
 };
 
 struct rf_shard_host {
@@ -132,7 +134,7 @@ void rf_links_close(struct rf_shard_host *host);
 void rf_links_fini(struct rf_shard_host *host);
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);
 void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame,
-                        bool is_optional);
+                        bool is_optional, bool is_routine);
 /* @param node the member that had this address; 0: it is that of a seed */
 void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *address,
                        struct rf_slice frame);

@@ -68,6 +68,7 @@ struct rf_mail {
             struct rf_blob *blob;        /* the encoded frame; one reference */
             const char     *text;        /* SEND_ADDR: the address; lives as long as the process */
             bool            is_optional; /* SEND: as in struct rf_message */
+            bool is_routine; /* SEND: nobody waits for it, so a new link for it can wait */
         } frame;
     } as;
 };

@@ -9,6 +9,7 @@
 #define PERIOD_US 5000000u
 /* A crowded line delays all messages of other regions. Without a round trip, which releases before 0.4.0 do not give, a far message may be so late. */
 #define FAR_DELAY_MS 10000
+#define SELDOM_DELAY_MS 60000
 #define POLL_US                                                                                    \
     3000000u         /* after a start or a jump, writes wait so long for the clocks of the voters */
 #define RACKS_MIN 3u /* with fewer, no racks could outvote another */
@@ -160,7 +161,8 @@ static enum stance stance_of(const struct rf_clock_watch *watch, const struct rf
     if (!differ(peer->base_ms, own_ms, watch->max_ahead_ms)) {
         return AGREES;
     }
-    int64_t max_base_ms = peer->round_trip_us != 0                   ? peer->max_base_ms
+    int64_t max_base_ms = peer->round_trip_us != 0      ? peer->max_base_ms
+                          : peer->place.is_seldom_heard ? peer->base_ms + SELDOM_DELAY_MS
                           : peer->place.region != watch->self.region ? peer->base_ms + FAR_DELAY_MS
                                                                      : peer->base_ms;
     return peer->base_ms > own_ms                                ? AHEAD

@@ -10,6 +10,7 @@
 
 struct rf_clock_place {
     uint64_t node, rack, region; /* ids */
+    bool     is_seldom_heard;    /* its one message may have waited long for a link */
 };
 
 /* Neighbours often share a source of time, so each failure domain has one vote. */

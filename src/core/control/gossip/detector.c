@@ -45,8 +45,7 @@ static void ask_helpers(struct rf_control *control, uint64_t first, const struct
     const struct rf_node_entry *asked = NULL; /* two different nodes are asked */
     rf_assert(first != 0);
     for (uint32_t i = 0, n = 0; i < 8 && n < RF_PROBE_HELPERS; i++) {
-        const struct rf_node_entry *helper =
-            &control->members.entries[rf_rng_below(&control->rng, control->members.n)];
+        const struct rf_node_entry *helper = rf_neighbours_draw(control);
         if (helper != asked && rf_entry_is_reachable(helper) && helper->probe == RF_PROBE_NONE &&
             !is_self(control, helper)) {
             rf_control_send(control, rf_entry_member(helper)->node, RF_MSG_PROBE, others)->probed =

@@ -240,7 +240,7 @@ static void put_digest(struct rf_control *control, struct rf_buf *body)
     rf_assert(body->size <= body->cap);
 }
 
-/* A random other member: live ones, and now and then a dead one, so that a healed partition or a
+/* A random neighbour, and now and then a dead member, so that a healed partition or a
  * returned node is found again. */
 static struct rf_node_entry *choose_partner(struct rf_control *control)
 {
@@ -248,6 +248,9 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
     for (uint32_t attempt = 0; control->members.n > 1 && attempt < 16; attempt++) {
         struct rf_node_entry *entry =
             &control->members.entries[rf_rng_below(&control->rng, control->members.n)];
+        if (control->members.n > RF_SMALL_CLUSTER_MAX && rf_entry_is_reachable(entry)) {
+            entry = rf_neighbours_draw(control);
+        }
         const struct rf_member *member = rf_entry_member(entry);
         bool                    other = member->node != control->config.self.node;
         if (other && member->state != RF_MEMBER_LEFT && (any || rf_entry_is_reachable(entry))) {

@@ -71,9 +71,14 @@ static bool build_index(struct rf_members *members)
     return true;
 }
 
-struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node)
+struct rf_node_entry *rf_members_find(const struct rf_members *members, uint64_t node)
 {
-    if (members->index_cap == 0 && !build_index(members)) {
+    if (members->index_cap == 0) {
+        for (uint32_t i = 0; i < members->n; i++) {
+            if (members->entries[i].node == node) {
+                return &members->entries[i];
+            }
+        }
         return NULL;
     }
     uint32_t mask = members->index_cap - 1;
@@ -85,6 +90,20 @@ struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t no
         }
     }
     return NULL;
+}
+
+struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node)
+{
+    return members->index_cap == 0 && !build_index(members) ? NULL : rf_members_find(members, node);
+}
+
+struct rf_node_entry *rf_members_at_slot(struct rf_members *members, uint64_t slot)
+{
+    if (members->index_cap == 0 && !build_index(members)) {
+        return NULL;
+    }
+    uint16_t found = members->by_node[slot & (members->index_cap - 1)];
+    return found == 0 ? NULL : &members->entries[found - 1];
 }
 
 struct rf_node_entry *rf_members_by_name_hash(struct rf_members *members, uint64_t hash)

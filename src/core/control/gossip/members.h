@@ -87,6 +87,10 @@ void rf_members_check(const struct rf_members *members);
 struct rf_node_entry *rf_members_by_name(const struct rf_members *members, const char *name);
 struct rf_node_entry *rf_members_by_node(struct rf_members *members, uint64_t node);
 struct rf_node_entry *rf_members_by_name_hash(struct rf_members *members, uint64_t hash);
+/* As rf_members_by_node, without renewing a stale index. */
+struct rf_node_entry *rf_members_find(const struct rf_members *members, uint64_t node);
+/* The member in a slot of that index; any number names one. Unlike its place in the table, a member's slot seldom changes when others join. */
+struct rf_node_entry *rf_members_at_slot(struct rf_members *members, uint64_t slot);
 
 static inline const struct rf_member *rf_entry_member(const struct rf_node_entry *entry)
 {

@@ -7,16 +7,6 @@
 #define WAIT_ROUNDS 2u
 #define YOUNG_US (86400u * (uint64_t)RF_SECOND_US)
 
-static bool is_voter(const struct rf_control *control)
-{
-    for (uint32_t i = 0; i < control->maps.n_voters; i++) {
-        if (control->maps.voters[i] == control->config.self.node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the number of members that are to be called in this round. */
 static uint32_t choose(struct rf_control *control, const struct rf_member *ret_called[CALLED_MAX])
 {
@@ -43,7 +33,7 @@ static uint32_t choose(struct rf_control *control, const struct rf_member *ret_c
 void rf_calls_round(struct rf_control *control, rf_introduction *introduction)
 {
     const struct rf_member *called[CALLED_MAX];
-    uint32_t                n = is_voter(control) ? choose(control, called) : 0;
+    uint32_t                n = rf_maps_is_voter(control) ? choose(control, called) : 0;
     struct rf_buf          *body = n == 0 ? NULL : introduction(control);
     for (uint32_t i = 0; i < n && body != NULL; i++) {
         rf_control_send_to(control, called[i]->node, called[i]->peer_addr, RF_MSG_FORM_ASK, body)
@@ -55,7 +45,7 @@ void rf_calls_note_departed(struct rf_control *control)
 {
     struct rf_calls     *self = &control->calls;
     const struct rf_map *map = &control->maps.map;
-    for (uint32_t i = 0; i < control->members.n && is_voter(control); i++) {
+    for (uint32_t i = 0; i < control->members.n && rf_maps_is_voter(control); i++) {
         const struct rf_member *member = rf_entry_member(&control->members.entries[i]);
         if (rf_map_is_gone(map, member->node) && rf_map_by_name(map, member->name) == NULL) {
             self->departed[self->n_departed++ % RF_DEPARTED_MAX] =

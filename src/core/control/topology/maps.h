@@ -62,6 +62,7 @@ bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits);
 bool rf_maps_is_down(void *control, uint64_t node);
 /* Are more than half of the voters up? */
 bool rf_maps_has_majority(struct rf_control *control);
+bool rf_maps_is_voter(const struct rf_control *control); /* this node */
 /* This node begins to propose a map. All members get to know that: from now on they compare writes before they store
  * them, so that none is stored halfway when the owners change (core/shard/write.c). Those that count as dead are told too,
  * since one that has returned serves clients before all have heard of it. */

@@ -1,46 +1,127 @@
-/* The question has no body; its request id names the generation of the member. Answer: u32 release, u32 features. */
+/* The request id of a question names the generation of the member. Its body has the ids of further members, if it goes to a
+ * collector. format/doc/frame.md has the answer. */
 #include "core/control/topology/releases.h"
 
 #include "core/control/machine.h"
 
-#define ASKED_MAX 8u /* in a round: all of 1,200 members know each other's after 150 rounds */
+#define ASKED_MAX 8u   /* in a round: a voter has asked all of 1,200 members after 150 rounds */
+#define NAMED_MAX 256u /* members in a question to a collector */
 #define FIRST_RELEASE RF_RELEASE(0, 1, 0)
 
-void rf_releases_round(struct rf_control *control)
+static bool is_known(const struct rf_control *control, const struct rf_node_entry *entry)
+{
+    return entry->node == control->config.self.node ||
+           entry->release_generation == (uint32_t)rf_entry_member(entry)->generation;
+}
+
+static void ask(struct rf_control *control, const struct rf_node_entry *entry,
+                const struct rf_buf *others)
+{
+    rf_control_send(control, entry->node, RF_MSG_RELEASE, others)->request_id =
+        rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD,
+                                  .generation = (uint32_t)rf_entry_member(entry)->generation});
+}
+
+/* A voter's own answer shows whether it is a collector. Returns whether one was asked. */
+static bool ask_voters(struct rf_control *control)
+{
+    bool has_asked = false;
+    for (uint32_t i = 0; i < control->maps.n_voters; i++) {
+        const struct rf_node_entry *voter =
+            rf_members_by_node(&control->members, control->maps.voters[i]);
+        if (voter != NULL && rf_entry_is_reachable(voter) && !is_known(control, voter)) {
+            ask(control, voter, NULL);
+            has_asked = true;
+        }
+    }
+    return has_asked;
+}
+
+/* @param named gets their ids; NULL: they are asked themselves */
+static void ask_unknown(struct rf_control *control, struct rf_buf *named)
 {
     struct rf_releases *self = &control->releases;
     struct rf_members  *members = &control->members;
     uint32_t            n_asked = 0;
-    if (!self->wanted && self->set_hash == members->set_hash) {
-        return;
-    }
     self->wanted = false;
     self->set_hash = members->set_hash;
-    for (uint32_t i = 0; i < members->n && n_asked < ASKED_MAX; i++) {
+    for (uint32_t i = 0; i < members->n && n_asked < (named == NULL ? ASKED_MAX : NAMED_MAX); i++) {
         self->next = (self->next + 1) % members->n;
         const struct rf_node_entry *entry = &members->entries[self->next];
-        uint32_t                    generation = (uint32_t)rf_entry_member(entry)->generation;
-        if (self->next == members->self || entry->release_generation == generation) {
+        if (is_known(control, entry)) {
             continue;
         }
         self->wanted = true;
-        if (entry->alive) {
-            rf_control_send(control, entry->node, RF_MSG_RELEASE, NULL)->request_id =
-                rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD, .generation = generation});
-            n_asked++;
+        n_asked += entry->alive;
+        if (entry->alive && named == NULL) {
+            ask(control, entry, NULL);
+        } else if (entry->alive) {
+            rf_put_u64(named, entry->node);
         }
+    }
+}
+
+void rf_releases_round(struct rf_control *control)
+{
+    struct rf_releases *self = &control->releases;
+    if (!self->wanted && self->set_hash == control->members.set_hash) {
+        return;
+    }
+    if (control->members.n <= RF_SMALL_CLUSTER_MAX || rf_maps_is_voter(control)) {
+        ask_unknown(control, NULL);
+        return;
+    }
+    uint64_t       collector = rf_control_collector(control, self->turn++);
+    struct rf_buf *named = collector == 0 ? NULL : rf_control_body(control);
+    if (named != NULL) {
+        ask_unknown(control, named);
+        if (named->size != 0) {
+            ask(control, rf_members_by_node(&control->members, collector), named);
+        }
+    } else if (collector == 0 && control->maps.n_voters != 0 && !ask_voters(control)) {
+        ask_unknown(control, NULL);
     }
 }
 
 static void answer(struct rf_control *control, const struct rf_message *question)
 {
-    struct rf_buf *body = rf_control_body(control);
-    if (body != NULL) {
-        rf_put_u32(body, control->config.release);
-        rf_put_u32(body, control->config.features);
-        rf_control_answer(control, question, RF_MSG_RELEASE_ACK, body)->request_id =
-            question->request_id;
+    struct rf_buf   *body = rf_control_body(control);
+    struct rf_reader named = rf_reader(question->body);
+    if (body == NULL) {
+        return;
     }
+    rf_put_u32(body, control->config.release);
+    rf_put_u32(body, control->config.features);
+    for (uint32_t i = 0; i < NAMED_MAX && named.rest.size >= sizeof(uint64_t); i++) {
+        const struct rf_node_entry *entry =
+            rf_members_by_node(&control->members, rf_get_u64(&named));
+        if (entry != NULL && entry->release != 0) {
+            rf_put_u64(body, entry->node);
+            rf_put_u32(body, entry->release_generation);
+            rf_put_u32(body, entry->release);
+            rf_put_u32(body, entry->features);
+        }
+    }
+    rf_control_answer(control, question, RF_MSG_RELEASE_ACK, body)->request_id =
+        question->request_id;
+}
+
+/* @param reader has the release and the features; NULL: they are those of the first release */
+static void learn(struct rf_control *control, uint64_t node, uint32_t generation,
+                  struct rf_reader *reader)
+{
+    struct rf_node_entry *entry = rf_members_by_node(&control->members, node);
+    uint32_t              release = reader != NULL ? rf_get_u32(reader) : FIRST_RELEASE;
+    uint32_t              features = reader != NULL ? rf_get_u32(reader) : 0;
+    if (entry == NULL || (reader != NULL && reader->bad) ||
+        generation != rf_entry_member(entry)->generation ||
+        generation == entry->release_generation) {
+        return;
+    }
+    control->stats.releases_learned += release != entry->release || features != entry->features;
+    entry->release = release;
+    entry->features = features;
+    entry->release_generation = generation;
 }
 
 void rf_releases_message(struct rf_control *control, const struct rf_message *message)
@@ -49,20 +130,14 @@ void rf_releases_message(struct rf_control *control, const struct rf_message *me
         answer(control, message);
         return;
     }
-    struct rf_node_entry *entry = rf_members_by_node(&control->members, message->from);
-    struct rf_reader      reader = rf_reader(message->body);
-    bool                  says = message->kind == RF_MSG_RELEASE_ACK;
-    uint32_t              release = says ? rf_get_u32(&reader) : FIRST_RELEASE;
-    uint32_t              features = says ? rf_get_u32(&reader) : 0;
-    uint32_t              generation = rf_id_unpack(message->request_id).generation;
-    if (entry == NULL || reader.bad || generation != rf_entry_member(entry)->generation ||
-        generation == entry->release_generation) {
-        return;
+    struct rf_reader reader = rf_reader(message->body);
+    learn(control, message->from, rf_id_unpack(message->request_id).generation,
+          message->kind == RF_MSG_RELEASE_ACK ? &reader : NULL);
+    while (!reader.bad && reader.rest.size != 0) {
+        uint64_t node = rf_get_u64(&reader);
+        uint32_t generation = rf_get_u32(&reader);
+        learn(control, node, generation, &reader);
     }
-    control->stats.releases_learned += release != entry->release || features != entry->features;
-    entry->release = release;
-    entry->features = features;
-    entry->release_generation = generation;
 }
 
 uint32_t rf_control_release(const struct rf_control *control, uint32_t index)

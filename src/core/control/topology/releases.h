@@ -1,5 +1,5 @@
 /* Which release each member runs, and which features it has (ring/features.h). Entries of gossip cannot say so, because nodes of
- * release 0.1 pass them on. So each member is asked, once in each of its runs. */
+ * release 0.1 pass them on. So each member is asked, once in each of its runs: in a large cluster by the voters, which tell the others. */
 #ifndef RF_CORE_CONTROL_TOPOLOGY_RELEASES_H
 #define RF_CORE_CONTROL_TOPOLOGY_RELEASES_H
 
@@ -9,6 +9,7 @@ struct rf_control;
 
 struct rf_releases {
     uint32_t next;     /* the member with which the next round begins */
+    uint32_t turn;     /* of the collectors */
     bool     wanted;   /* a member may not have answered in its present run */
     uint64_t set_hash; /* of the members when that was looked at */
 };

@@ -68,6 +68,22 @@ static enum rf_clock_state judge(struct bench *bench, uint32_t n_others, uint32_
 
 #define assert_clock(state, bench, ms) assert_int_equal(state, judge(bench, 15, 2, ms))
 
+/* In a large cluster the only message of each member may have waited for a handshake. Round trips still show a wrong clock. */
+static void seldom_heard_members(void **state)
+{
+    struct bench bench = begin();
+    (void)state;
+    for (uint32_t round = 0; round < 2; round++) {
+        for (uint64_t node = 1; node <= 5; node++) {
+            struct rf_clock_place place = {.node = node, .is_seldom_heard = true};
+            rf_clock_watch_note(&bench.watch, place, EPOCH_MS - 20000,
+                                round == 0 ? RF_NO_ROUND_TRIP : 10, at(&bench, 0));
+        }
+        assert_clock(round == 0 ? RF_CLOCK_UNKNOWN : RF_CLOCK_OFF, &bench, 0);
+        assert_true(bench.watch.has_doubt);
+    }
+}
+
 /* With fewer than four members, all others must agree that this node's clock is wrong, and they must be at
  * least two. */
 static void few_members(void **state)
@@ -368,6 +384,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(few_members),
+        cmocka_unit_test(seldom_heard_members),
         cmocka_unit_test(many_members),
         cmocka_unit_test(own_jump),
         cmocka_unit_test(two_that_have_just_started),

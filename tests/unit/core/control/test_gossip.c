@@ -631,6 +631,53 @@ static void neighbours_are_random(void **state)
     }
 }
 
+#define LARGE 200u
+
+/* Adds up the messages of many rounds. Returns how many members have got any, also before. */
+static uint32_t count_receivers(struct cluster *cluster, enum rf_message_kind kind, uint32_t silent,
+                                uint32_t counts[LARGE])
+{
+    uint32_t n = 0;
+    for (uint32_t round = 0; round < 200; round++) {
+        cluster->now.mono_us += 1000000;
+        hear_all_but(cluster, silent);
+        count_sent(cluster, kind, counts);
+    }
+    for (uint32_t i = 0; i < LARGE; i++) {
+        n += counts[i] != 0;
+    }
+    return n;
+}
+
+/* A large cluster has the same few neighbours for gossip and for probes. Others stand in while they are dead. */
+static void neighbours_are_few(void **state)
+{
+    struct cluster    *cluster = *state;
+    struct rf_control *control = cluster->controls[0];
+    uint32_t first[LARGE] = {0}, meanwhile[LARGE] = {0}, n_stand_ins = 0, stranger = LARGE - 1;
+    send_members(cluster, 0, LARGE - NODES, LARGE - NODES);
+    uint32_t n = count_receivers(cluster, RF_MSG_GOSSIP_SYN, RF_NO_MEMBER, first);
+    assert_in_range(n, 6, 8);
+    for (uint32_t i = 0; i < LARGE; i++) {
+        if (first[i] != 0) {
+            set_dead(control, i);
+        }
+    }
+    (void)count_receivers(cluster, RF_MSG_GOSSIP_SYN, RF_NO_MEMBER, meanwhile);
+    for (uint32_t i = 0; i < LARGE; i++) {
+        n_stand_ins += meanwhile[i] != 0 && first[i] == 0;
+        if (first[i] != 0) {
+            rf_members_set_alive(&control->members, &control->members.entries[i], true);
+        }
+    }
+    assert_in_range(n_stand_ins, 6, 8);
+    assert_int_equal(n, count_receivers(cluster, RF_MSG_GOSSIP_SYN, RF_NO_MEMBER, first));
+    while (first[stranger] != 0) {
+        stranger--;
+    }
+    assert_int_equal(n + 1, count_receivers(cluster, RF_MSG_PROBE, stranger, first));
+}
+
 /* An exchange updates both sides (S123). Method: only node 0 begins exchanges, and it learns a heartbeat that
  * only node 1 has received. Ten newer members fill the space for recent changes in each message, so that this
  * heartbeat does not travel in it. */
@@ -836,6 +883,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(copy_that_spoke_ends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(equal_generations_of_two_processes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(neighbours_are_random, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(neighbours_are_few, set_up, tear_down),
         cmocka_unit_test_setup_teardown(exchanges_serve_both, set_up, tear_down),
         cmocka_unit_test_setup_teardown(known_members_are_waited_for, set_up, tear_down),
         cmocka_unit_test_setup_teardown(silence_is_looked_into, set_up, tear_down),
