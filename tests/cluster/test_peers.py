@@ -60,6 +60,7 @@ def test_expired_certificate(shared, tmp_path):
     refused(shared, cert, hello("n9"), "certificate has expired")
 
 
+@pytest.mark.slow
 def test_the_root_is_not_sent(shared):
     """Each peer has it, and would keep a copy for every link."""
     shown = subprocess.run(["openssl", "s_client", "-showcerts", "-connect", f"127.0.0.1:{shared.nodes[0].port + 1}"], input="", text=True,

@@ -6,8 +6,6 @@
 #include "server/host/control_host.h"
 #include "server/http/relay.h"
 
-#define ALL_MAX 64u /* members, all of which get the reports in every release */
-
 struct question {
     struct rf_exchange *exchange;
     struct rf_buf       plan;
@@ -17,7 +15,7 @@ uint64_t rf_move_progress_keeper(const struct rf_control_host *host)
 {
     uint32_t n = rf_control_n_members(host->control);
     uint64_t first = 0;
-    if (n <= ALL_MAX || !rf_map_is_moving(rf_control_map(host->control))) {
+    if (n <= RF_SMALL_CLUSTER_MAX || !rf_map_is_moving(rf_control_map(host->control))) {
         return 0;
     }
     for (uint32_t i = 0; i < n; i++) {
