@@ -6,6 +6,7 @@ import pytest
 from harness.backups import backup, forge, make_table, objects, refusal, run, size_of, stored_rows, write
 from harness.cluster import Cluster
 
+pytestmark = pytest.mark.slow
 DAY_MS = 86400_000
 ONE_COPY = "replication: {n: 1}\n"
 
@@ -149,7 +150,6 @@ def test_a_prune_frees_outdated_rows(prod):
     assert stored_rows(prod.node, "copy") == stored_rows(prod.node, "t")
 
 
-@pytest.mark.slow
 def test_a_deleted_value_leaves_within_30_backups(prod):
     """Also when nothing else changes. Random bytes lie in an object as they are."""
     items = {f"k{i}": random.Random(i).randbytes(3000) for i in range(20)}
@@ -171,7 +171,6 @@ def test_what_root_adds_belongs_to_the_owner_of_the_repository(prod):
     assert {path.stat().st_uid for path in prod.place.rglob("*")} == {owner}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("below", ["backups/staging", "backups", "unfinished", "restores/staging", "data"])
 def test_a_repository_within_another(prod, staging, below):
     """Neither takes the other's files for its own."""
@@ -185,7 +184,6 @@ def test_a_repository_within_another(prod, staging, below):
     assert (prod.restored(), staging.restored()) == ("new", "inner")
 
 
-@pytest.mark.slow
 def test_a_backup_may_be_called_repository(prod):
     prod.create("repository", items={"k": b"v"})
     assert prod.kept() == ["repository"] and prod.restored() == "repository"
