@@ -175,18 +175,8 @@ static void on_map(struct rf_control *control, const struct rf_message *message)
     }
 }
 
-static void on_message(struct rf_control *control, const struct rf_message *message)
+static void dispatch(struct rf_control *control, const struct rf_message *message)
 {
-    bool silent = control->twin.silent && message->kind != RF_MSG_PROBE_ACK;
-    if (silent || !rf_message_check(message)) {
-        return;
-    }
-    if (!may_send(control, message)) {
-        rf_compare_stranger(control, message);
-        rf_calls_note_stranger(control, message);
-        return;
-    }
-    rf_clock_poll_note(control, message);
     switch (message->kind) {
     case RF_MSG_FORM_ASK:
         rf_forming_ask(control, message);
@@ -246,6 +236,21 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
     default:
         rf_unreachable();
     }
+}
+
+static void on_message(struct rf_control *control, const struct rf_message *message)
+{
+    bool silent = control->twin.silent && message->kind != RF_MSG_PROBE_ACK;
+    if (silent || !rf_message_check(message)) {
+        return;
+    }
+    if (!may_send(control, message)) {
+        rf_compare_stranger(control, message);
+        rf_calls_note_stranger(control, message);
+        return;
+    }
+    rf_clock_poll_note(control, message);
+    dispatch(control, message);
 }
 
 static void on_stored(struct rf_control *control, const struct rf_store_done *done)

@@ -7,6 +7,8 @@
 
 struct rf_control;
 
+/* Whether it is another member, within reach and not suspect. @param entry may be NULL */
+bool rf_neighbours_answers(const struct rf_control *control, const struct rf_node_entry *entry);
 /* One at random. In a small cluster, or if few members answer, it may be any entry, also that of this node or of a dead one. */
 struct rf_node_entry *rf_neighbours_draw(struct rf_control *control);
 

@@ -7,6 +7,7 @@
 #define ASKED_MAX 8u   /* in a round: a voter has asked all of 1,200 members after 150 rounds */
 #define NAMED_MAX 256u /* members in a question to a collector */
 #define FIRST_RELEASE RF_RELEASE(0, 1, 0)
+#define FIRST_COLLECTING RF_RELEASE(0, 4, 0)
 
 static bool is_known(const struct rf_control *control, const struct rf_node_entry *entry)
 {
@@ -145,6 +146,26 @@ uint32_t rf_control_release(const struct rf_control *control, uint32_t index)
     rf_assert(index < control->members.n);
     return index == control->members.self ? control->config.release
                                           : control->members.entries[index].release;
+}
+
+bool rf_control_uses_collectors(const struct rf_control *control, uint32_t index)
+{
+    return rf_control_release(control, index) >= FIRST_COLLECTING;
+}
+
+uint64_t rf_control_collector(const struct rf_control *control, uint32_t turn)
+{
+    uint64_t collectors[RF_VOTERS_MAX];
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < control->maps.n_voters && control->members.n > RF_SMALL_CLUSTER_MAX;
+         i++) {
+        const struct rf_node_entry *voter =
+            rf_members_find(&control->members, control->maps.voters[i]);
+        if (rf_neighbours_answers(control, voter) && voter->release >= FIRST_COLLECTING) {
+            collectors[n++] = voter->node;
+        }
+    }
+    return n == 0 ? 0 : collectors[((control->config.self.node >> 8) + turn) % n];
 }
 
 const char *rf_control_lacks(const struct rf_control *control, uint32_t features, bool live_only)

@@ -83,6 +83,7 @@ static void take_effect(struct bench *bench, const struct rf_effect *effect)
     case RF_FX_TOPOLOGY:
     case RF_FX_CHANGED:
     case RF_FX_DIFFERS:
+    case RF_FX_ABSENT:
     case RF_FX_TWIN:
     case RF_FX_TWIN_FIRST:
     case RF_FX_RAISE:

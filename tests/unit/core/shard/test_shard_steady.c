@@ -124,6 +124,7 @@ static void carry_out(struct bench *bench, uint32_t node, const struct rf_effect
     case RF_FX_TOPOLOGY:
     case RF_FX_CHANGED:
     case RF_FX_DIFFERS:
+    case RF_FX_ABSENT:
     case RF_FX_TWIN:
     case RF_FX_TWIN_FIRST:
     case RF_FX_RAISE:
