@@ -370,3 +370,11 @@ def test_only_items_count_for_the_rate_of_a_table(five):
     assert lister.step()["in_listing"]
     for one in (reader, lister):
         until(lambda one=one: 429 in {one.ask().status_code for _ in range(20)}, "the same item is refused")
+
+
+def test_a_large_value_pushes_out_no_earlier_keys(five):
+    """Reads end in any order. If a large value filled the answer, the next one would begin before it, and bring it again."""
+    reader = following(five, "mixed")
+    items = written(five.nodes[0], "mixed", numbered("a", 10), w=3) | written(five.nodes[0], "mixed", {"z": b"x" * (4 * MIB)}, w=3)
+    assert {line["key"] for line in reader.step()["changes"]} == items.keys() - {"z"}
+    assert reader.catch_up() == items

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "format/codec.h"
+#include "http/base64.h"
 #include "http/json.h"
 #include "server/api/feed/feed_private.h"
 #include "server/http/quota.h"
@@ -55,12 +56,14 @@ static enum rf_rc add_line(struct rf_feed *feed, const struct rf_item_op *op,
     return rc;
 }
 
-static bool is_full(struct rf_feed *feed)
+/* @param value_size of the line that is to come */
+static bool is_full(struct rf_feed *feed, size_t value_size)
 {
-    return feed->lines.size >= ANSWER_BYTES || !rf_feed_has_room(feed);
+    return feed->lines.size + rf_base64_size(value_size) >= ANSWER_BYTES || !rf_feed_has_room(feed);
 }
 
-/* The first key always gets its line or fails the request, so that each answer gets further. */
+/* The first key always gets its line or fails the request, so that each answer gets further. No other key may fill the answer:
+ * reads end in any order, so it would push out earlier keys, and come again with them. */
 static void on_item(struct rf_item_op *op, const struct rf_reply *reply)
 {
     struct rf_feed       *feed = rf_feed_of(op);
@@ -72,7 +75,9 @@ static void on_item(struct rf_item_op *op, const struct rf_reply *reply)
         return;
     }
     if (index < round->n_done) {
-        enum rf_rc rc = index != 0 && is_full(feed) ? RF_TOO_LARGE : add_line(feed, op, reply);
+        enum rf_rc rc = index != 0 && is_full(feed, reply->row.value.size)
+                            ? RF_TOO_LARGE
+                            : add_line(feed, op, reply);
         round->n_done = rc == RF_OK ? round->n_done : index;
         if (rc != RF_OK && index == 0) {
             struct rf_slice key = op->client.row.key;
@@ -113,7 +118,7 @@ static uint32_t size_wave(struct rf_feed *feed)
     const struct rf_feed_round *round = &feed->round;
     bool                        is_first = round->n_begun == 0;
     uint64_t                    expires_ms = feed->exchange->expires_ms;
-    if (round->n_begun >= round->n_done || (!is_first && is_full(feed)) ||
+    if (round->n_begun >= round->n_done || (!is_first && is_full(feed, 0)) ||
         feed->exchange->conn == NULL ||
         (expires_ms != 0 && expires_ms <= rf_feed_now(feed).wall_ms)) {
         return 0;
