@@ -33,8 +33,9 @@ static uint32_t choose(struct rf_control *control, const struct rf_member *ret_c
 void rf_calls_round(struct rf_control *control, rf_introduction *introduction)
 {
     const struct rf_member *called[CALLED_MAX];
-    uint32_t                n = rf_maps_is_voter(control) ? choose(control, called) : 0;
-    struct rf_buf          *body = n == 0 ? NULL : introduction(control);
+    uint32_t                n =
+        rf_maps_is_voter(&control->maps, control->config.self.node) ? choose(control, called) : 0;
+    struct rf_buf *body = n == 0 ? NULL : introduction(control);
     for (uint32_t i = 0; i < n && body != NULL; i++) {
         rf_control_send_to(control, called[i]->node, called[i]->peer_addr, RF_MSG_FORM_ASK, body)
             ->seed = rf_member_name_hash(called[i]->name);
@@ -45,7 +46,9 @@ void rf_calls_note_departed(struct rf_control *control)
 {
     struct rf_calls     *self = &control->calls;
     const struct rf_map *map = &control->maps.map;
-    for (uint32_t i = 0; i < control->members.n && rf_maps_is_voter(control); i++) {
+    for (uint32_t i = 0;
+         i < control->members.n && rf_maps_is_voter(&control->maps, control->config.self.node);
+         i++) {
         const struct rf_member *member = rf_entry_member(&control->members.entries[i]);
         if (rf_map_is_gone(map, member->node) && rf_map_by_name(map, member->name) == NULL) {
             self->departed[self->n_departed++ % RF_DEPARTED_MAX] =

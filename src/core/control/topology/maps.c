@@ -554,16 +554,6 @@ bool rf_maps_is_down(void *context, uint64_t node)
     return entry == NULL || !entry->alive;
 }
 
-bool rf_maps_is_voter(const struct rf_control *control)
-{
-    for (uint32_t i = 0; i < control->maps.n_voters; i++) {
-        if (control->maps.voters[i] == control->config.self.node) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool rf_maps_has_majority(struct rf_control *control)
 {
     uint32_t n_up = 0;

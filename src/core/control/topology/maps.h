@@ -62,7 +62,6 @@ bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits);
 bool rf_maps_is_down(void *control, uint64_t node);
 /* Are more than half of the voters up? */
 bool rf_maps_has_majority(struct rf_control *control);
-bool rf_maps_is_voter(const struct rf_control *control); /* this node */
 /* This node begins to propose a map. All members get to know that: from now on they compare writes before they store
  * them, so that none is stored halfway when the owners change (core/shard/write.c). Those that count as dead are told too,
  * since one that has returned serves clients before all have heard of it. */
@@ -95,5 +94,15 @@ void rf_maps_fini(struct rf_control *control);
 const struct rf_map *rf_maps_newest(const struct rf_control *control);
 /* Begins the body of a message; NULL: no buffer is left in this step. */
 struct rf_buf *rf_maps_body(struct rf_control *control, enum rf_map_message kind, uint64_t epoch);
+
+static inline bool rf_maps_is_voter(const struct rf_maps *maps, uint64_t node)
+{
+    for (uint32_t i = 0; i < maps->n_voters; i++) {
+        if (maps->voters[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
 
 #endif

@@ -68,7 +68,8 @@ void rf_releases_round(struct rf_control *control)
     if (!self->wanted && self->set_hash == control->members.set_hash) {
         return;
     }
-    if (control->members.n <= RF_SMALL_CLUSTER_MAX || rf_maps_is_voter(control)) {
+    if (control->members.n <= RF_SMALL_CLUSTER_MAX ||
+        rf_maps_is_voter(&control->maps, control->config.self.node)) {
         ask_unknown(control, NULL);
         return;
     }
