@@ -1,11 +1,8 @@
 #include "cli/offline/snapshot_map.h"
 
+#include "format/cluster_state.h"
 #include "format/codec.h"
 #include "io/fs_posix.h"
-
-/* The formats of the row `cluster`. All begin with the cluster's id and its map. */
-#define STATE_FORMAT_MIN 2u
-#define STATE_FORMAT_MAX 4u
 
 struct rf_result rf_snapshot_map_read(const struct rf_restore_source *source,
                                       struct rf_map                  *ret_map)
@@ -18,7 +15,7 @@ struct rf_result rf_snapshot_map_read(const struct rf_restore_source *source,
         uint8_t format = rf_get_u8(&reader);
         (void)rf_get_u64(&reader);
         struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));
-        result = format >= STATE_FORMAT_MIN && format <= STATE_FORMAT_MAX
+        result = format >= RF_STATE_FORMAT_MIN && format <= RF_STATE_FORMAT_MAX
                      ? rf_map_decode(map, ret_map)
                      : rf_result(RF_WRONG_VERSION);
     }

@@ -2,6 +2,7 @@
  * src/format/doc/row.md). */
 #include "base/mem.h"
 #include "core/control/machine.h"
+#include "format/cluster_state.h"
 
 #define STATE_FORMAT 2u
 #define STATE_FORMAT_DOUBTS 3u   /* the same, followed by what put_doubts writes */
@@ -130,7 +131,7 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
 {
     struct rf_reader reader = rf_reader(state);
     uint8_t          format = rf_get_u8(&reader);
-    if (format < STATE_FORMAT || format > STATE_FORMAT_DEPARTED) {
+    if (format < RF_STATE_FORMAT_MIN || format > RF_STATE_FORMAT_MAX) {
         return rf_result(RF_CORRUPT);
     }
     control->cluster = rf_get_u64(&reader);
