@@ -56,7 +56,7 @@ def test_named_commands_exist(tmp_path):
     text = "\n".join((ROOT / path).read_text() for path in files)
     found = re.findall(r"(?:`|^ *|\()ringfort (?!sim)([^`#\n)]*)", text, re.M)
     commands = {tuple(re.split(r"\$| [&|><;]+ |[;>…]", line)[0].split()) for line in found}
-    known = set(re.findall(r"^  ([a-z]+(?: [a-z]+)?) +(?=[^a-z]|[a-z]+[ |])", help_of().stdout, re.M))
+    known = set(re.findall(r"^  ([a-z]+(?: [a-z][a-z-]*)?) +(?=[^a-z]|[a-z]+[ |])", help_of().stdout, re.M))
     groups = {name.split()[0] for name in known if " " in name}
     assert len(commands) > 50 and {"put", "dev", "table apply"} <= known
     (tmp_path / "token").write_text("x")
