@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from harness.backups import SIBLINGS, backup, command, make_table, objects, refusal, run, stored_rows, write
-from harness.cluster import Cluster
+from harness.cluster import Cluster, until
 from harness.plugins import take_plugins
 
 ZSTD = b"\x28\xb5\x2f\xfd"  # begins a frame
@@ -174,7 +174,7 @@ def test_places_that_are_no_repository(site, sound, tmp_path):
 
 @pytest.mark.slow
 def test_a_cluster_that_lacks_a_plugin_or_a_node(sound):
-    """If the node that is asked lacks the plugin, nothing changes. If another one does, the table stays closed."""
+    """If the node that is asked lacks the plugin, nothing changes. If another one does, the table stays closed while that one is up."""
     with Cluster(settings={"cluster.dead_after": "6s"}) as other:
         first, _, third = other.nodes
         take_plugins(third, "conflict-siblings")
@@ -187,9 +187,10 @@ def test_a_cluster_that_lacks_a_plugin_or_a_node(sound):
         assert "n3 cannot use the table" in said and tables(other)["secret_table"]["restoring"] == "first"
         third.stop()
         first.sees("n1", "n2")
-        assert "n3 is down" in refusal("restore", "--from", sound, cluster=other, nodes=[first])
+        report = backup("restore", "--from", sound, cluster=other, nodes=[first])
+        assert (report["state"], report["unfilled"]) == ("finished", ["n3"])
         third.start()
         take_plugins(third)
         first.sees("n1", "n2", "n3")
-        assert backup("restore", "--from", sound, cluster=other, nodes=[first])["state"] == "finished"
+        until(lambda: not any(table["unfilled"] for table in first.request("GET", "/admin/v1/inventory").json()["tables"]), "n3 is filled")
         assert len(stored_rows(first, "secret_table")) == 200

@@ -83,7 +83,8 @@ def test_a_node_that_has_missed_a_restore():
     with Fleet(6, {**CHEAP, **PATIENT, **SHORT_DEATH}) as fleet:
         fleet.grow(6)
         n1, _, _, n4, n5, n6 = fleet.nodes
-        until(lambda: n1.put("k", "v").ok, "the item is stored")
+        for i in range(50):  # a node that owns none of the items misses nothing
+            until(lambda i=i: n1.put(f"k{i}", "v").ok, "the item is stored")
         n5.stop()
         fleet.settle()
         fleet.cli("backup", "create", "--to", fleet.dir / "backups")
