@@ -1,6 +1,7 @@
 """POST /api/v1/tables/{table}/changes, as a plain REST client follows it. src/server/api/feed/README.md numbers the rules."""
 import base64
 import json
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -8,9 +9,10 @@ import pytest
 from harness.backups import backup, write
 from harness.cluster import Cluster, Node, each, until
 from harness.engines import stats
+from harness.mishaps import wipe
 from harness.regions import catch_up, nodes_in, replication
 from harness.rights import set_role
-from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import CHANGE_LOG, NO_CHANGE_LOG, NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 from harness.tables import make_table
 
 pytestmark = pytest.mark.slow
@@ -310,6 +312,44 @@ def test_a_loss_that_only_a_new_member_has_accepted(cluster):
     assert "listing" not in str(until(reader.ask, "it answers").json()["changes"])
     assert cluster.nodes[2].request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
     until(lambda: reader.step() and reader.n_listings == 2, "the table is listed", 20)
+
+
+def test_a_new_member_whose_log_lacks_its_rows(cluster):
+    """F7. A node that was restored from snapshots is such a member, and so is one that has run without a change log."""
+    reader = following(cluster, "single", "replication: {n: 1}")
+    items = written(cluster.nodes[0], "single", numbered("k", 40))
+    late = cluster.nodes[2]
+    unknown = late.request("GET", "/api/v1/tables/single/log").json()["member_id"]
+    reader.forge(members={name: mark for name, mark in reader.opened()["members"].items() if name != unknown}, regions=None)
+    assert late.request("POST", "/admin/v1/flush?wait=true").ok
+    for settings in (NO_CHANGE_LOG, CHANGE_LOG):
+        late.stop()
+        late.configure(settings)
+        late.start()
+    cluster.settle()
+    until(lambda: reader.catch_up() == items, lambda: f"the copy lacks {items.keys() - reader.copy.keys()}", 20)
+
+
+@pytest.mark.settings(SHORT_DEATH)
+def test_old_rows_are_no_copies_after_a_restore(cluster, tmp_path):
+    """F6. Rows from snapshots spread with their old versions. Here a late horizon makes a new write look like one."""
+    first, absent, restored = cluster.nodes
+
+    def names_key(node, horizon):
+        return bool(node.request("GET", "/api/v1/tables/default/log", params={"newer_than": horizon}).json()["changes"])
+
+    cluster.ask(restored, "snapshot", "create", "--name", "all")
+    each(Node.kill, (absent, restored))
+    folders = [shutil.copytree(path, tmp_path / path.name) for path in (restored.dir / "data/snapshots").glob("*-all")]
+    wipe(restored)
+    cluster.cli("storage", "restore", *folders, "--data-dir", restored.dir / "data", "--whole-cluster")
+    restored.start()
+    until(lambda: first.put("k", b"1"), "it is written")
+    horizon = 2 ** 50
+    until(lambda: names_key(restored, horizon), "the restored node skips nothing", 20)
+    absent.start()
+    for node in cluster.nodes:
+        until(lambda node=node: not names_key(node, horizon), f"{node.name} skips copies again")
 
 
 def test_many_readers_at_once(five):

@@ -523,6 +523,9 @@ static void run_machine(struct rf_control_host *host)
         enum rf_rc rc =
             rf_control_step(host->control, host->queue.list, host->queue.n, &effects).rc;
         rf_assert(rc == RF_OK || rc == RF_MORE);
+        /* Before the effects, which may store such rows. */
+        atomic_store(&host->base.server->old_rows_until_ms,
+                     rf_control_old_rows_until_ms(host->control));
         for (uint32_t i = 0; i < effects.n; i++) {
             do_effect(host, &effects.list[i]);
         }

@@ -105,6 +105,7 @@ struct rf_server {
     _Atomic uint32_t n_log_reads;    /* of the change log, under way */
     _Atomic uint64_t
         rows_given_up_ms; /* when a volatile table last lost rows for good; 0: not in this run */
+    _Atomic uint64_t          old_rows_until_ms; /* rf_control_old_rows_until_ms */
     _Atomic uint64_t          client_bytes; /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t          cluster;      /* id; 0 before admission */
     uint64_t                  hash_secret;

@@ -252,6 +252,10 @@ struct rf_change_log *rf_change_log_open(const struct rf_change_log_config *conf
     if (!rf_ok(fs.ops->list(fs.context, log->dir, take_file, log))) {
         memset(log->run_ids + 1, 0, sizeof(log->run_ids) - sizeof(log->run_ids[0]));
     }
+    /* A directory from snapshots, or one that was used without this log, has rows that no record names. */
+    if (run_of(log) != 0 && log->run_ids[1] == 0) {
+        log->run_ids[1] = RF_CHANGE_LOG_ENDED;
+    }
     save_state(log);
     fit_limit(log);
     return log;

@@ -50,7 +50,8 @@ struct rf_segment_id {
 };
 
 const struct rf_change_log_config *rf_change_log_config(const struct rf_change_log *log);
-#define RF_CHANGE_LOG_ENDED 1u /* counts as a known run after rf_change_log_end_history */
+#define RF_CHANGE_LOG_ENDED                                                                        \
+    1u /* counts as a known run when the oldest record is not the node's first */
 uint64_t rf_change_log_run_id(struct rf_change_log *log);
 /* Was every segment since that run linked, or noted as lost? */
 bool rf_change_log_knows_run(struct rf_change_log *log, uint64_t run_id);

@@ -8,6 +8,7 @@ static void note(struct rf_control *control, uint64_t accepted_ms)
 {
     control->witness.accepted_ms = accepted_ms;
     control->witness.merged = false;
+    control->witness.merged_ms = 0;
 }
 
 void rf_witness_accept(struct rf_control *control)
@@ -63,4 +64,13 @@ void rf_witness_round(struct rf_control *control, bool has_all_rows)
         control->witness.merged = true;
         (void)rf_state_touch(control);
     }
+    if (control->witness.merged && control->witness.merged_ms == 0) {
+        control->witness.merged_ms = control->now.wall_ms;
+    }
+}
+
+uint64_t rf_control_old_rows_until_ms(const struct rf_control *control)
+{
+    const struct rf_witness *witness = &control->witness;
+    return witness->accepted_ms != 0 && witness->merged_ms == 0 ? UINT64_MAX : witness->merged_ms;
 }

@@ -14,7 +14,8 @@ struct rf_witness {
     uint64_t
          accepted_ms; /* the last acceptance of a loss in the cluster; 0: none is known. Durable */
     bool merged;      /* this node was proven equal with all its partners since. Durable */
-    uint64_t write;   /* number of the write of the state that has this node's last acceptance */
+    uint64_t merged_ms; /* since when this run has known `merged`; 0: it has not */
+    uint64_t write;     /* number of the write of the state that has this node's last acceptance */
 };
 
 /* This node goes on without rows that it may have had. */

@@ -49,13 +49,23 @@ static bool has_order(const struct rf_log_read *self, const struct rf_row *row)
     return !self->keeps_siblings && row->flags == 0 && row->version.writer != 0;
 }
 
+/* The horizon that a reader sends is at most the one that this node gave it, so it tells how late the unread records can begin. If old
+ * rows may have returned since then, they are no copies. */
+static bool may_skip_copies(const struct rf_log_read *self)
+{
+    uint64_t until_ms = atomic_load(&self->thread->server->old_rows_until_ms);
+    return until_ms <= self->newer_than_ms ||
+           (until_ms != UINT64_MAX && until_ms - self->newer_than_ms < self->lateness_ms);
+}
+
 static bool add_record(void *argument, const struct rf_wal_record *record)
 {
     struct rf_log_read  *self = argument;
     struct rf_buf       *body = &self->ask.body;
     const struct rf_row *row = &record->row;
     char                 version[RF_VERSION_TEXT];
-    if (record->table != self->table || rf_hlc_ms(row->version.hlc) <= self->newer_than_ms ||
+    if (record->table != self->table ||
+        (rf_hlc_ms(row->version.hlc) <= self->newer_than_ms && may_skip_copies(self)) ||
         !rf_slice_starts_with(row->key, rf_list_key(&self->prefix)) ||
         !rf_role_has_key(&self->role, row->key)) {
         return true;
