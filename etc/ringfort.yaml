@@ -20,6 +20,10 @@ storage:
   change_log: 1GiB                # keeps so much of the log for `ringfort changes`; 0 turns that off
 limits:
   idempotency_window: 15m         # a retry with the same Idempotency-Key is the same write for so long
+# audit:                          # who has read or changed what
+#   file: /var/log/ringfort/audit.log
+#   read: [cards]
+#   write: [cards, "user_*"]
 plugins:
   dir: /usr/lib/ringfort/plugins
 tables_dir: tables.d

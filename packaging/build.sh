@@ -30,7 +30,7 @@ make_debs() {
     mkdir -p "$source"
     cp -r packaging/debian "$source"
     cp -a "$tree" "$source/usr"
-    cp etc/ringfort.service "$source/debian"
+    cp etc/ringfort.service etc/ringfort.logrotate "$source/debian"
     cp etc/ringfort-backup.service "$source/debian/ringfort.ringfort-backup.service"
     cp etc/ringfort-backup.timer "$source/debian/ringfort.ringfort-backup.timer"
     install -D -m 644 etc/ringfort-backup.default "$source/etc/default/ringfort-backup"

@@ -29,5 +29,9 @@ limits:
   drain_delay: ${RINGFORT_DRAIN_DELAY:-0}
 log:
   level: ${RINGFORT_LOG_LEVEL:-info}
+audit:
+  file: "${RINGFORT_AUDIT_FILE:-}"
+  read: "${RINGFORT_AUDIT_READ:-}"
+  write: "${RINGFORT_AUDIT_WRITE:-}"
 plugins:
   allow_io: ${RINGFORT_ALLOW_IO:-false}

@@ -27,4 +27,25 @@ static inline bool rf_is_name(const char *text)
     return text[0] != 0 && strlen(text) <= RF_NAME_MAX && rf_name_check(text);
 }
 
+/* Is it a name, or the beginning of one and a '*'? */
+static inline bool rf_is_name_pattern(const char *text)
+{
+    char   name[RF_NAME_MAX + 2] = "";
+    size_t size = strlen(text);
+    if (size == 0 || size >= sizeof(name)) {
+        return false;
+    }
+    memcpy(name, text, size - (text[size - 1] == '*'));
+    return rf_name_check(name);
+}
+
+static inline bool rf_name_matches(const char *pattern, const char *name)
+{
+    while (*pattern != '*' && *pattern == *name && *name != 0) {
+        pattern++;
+        name++;
+    }
+    return *pattern == '*' || *pattern == *name;
+}
+
 #endif

@@ -87,3 +87,28 @@ void rf_text_sanitize(void *text, size_t size)
         i += n;
     }
 }
+
+bool rf_text_quote(struct rf_buf *to, struct rf_slice text)
+{
+    bool   is_exact = true;
+    size_t done = 0;
+    rf_buf_append_str(to, "\"");
+    for (size_t i = 0, n = 0; i < text.size; i += n + (n == 0)) {
+        uint32_t c = 0;
+        n = rf_utf8_length(text.data + i, text.size - i);
+        /* Some readers end a line at U+2028 and U+2029. */
+        bool is_hidden = n == 0 || rf_text_is_control(text.data + i, n, &c) || c == '\t' ||
+                         c == 0x2028 || c == 0x2029;
+        if (is_hidden || c == '"' || c == '\\' || c == '\n') {
+            rf_buf_append(to, text.data + done, i - done);
+            rf_buf_append_str(to, is_hidden ? "?" : c == '"' ? "\\\"" : c == '\\' ? "\\\\" : "\\n");
+            done = i + n + (n == 0);
+            is_exact = is_exact && !is_hidden;
+        }
+    }
+    if (done != text.size) {
+        rf_buf_append(to, text.data + done, text.size - done);
+    }
+    rf_buf_append_str(to, "\"");
+    return is_exact;
+}

@@ -2,7 +2,7 @@
 #ifndef RF_BASE_TEXT_H
 #define RF_BASE_TEXT_H
 
-#include "base/slice.h"
+#include "base/buf.h"
 
 #define RF_TOKEN_PREFIX "rft_" /* of bearer tokens, so that they can be found and hidden */
 
@@ -18,5 +18,9 @@ void rf_text_hide_secrets(void *text, size_t size);
 
 /* Hides secrets, and overwrites control characters and bytes that are not UTF-8 with '?'. */
 void rf_text_sanitize(void *text, size_t size);
+
+/* Appends the text between double quotes, as the log shows it: with a backslash before a quote, a backslash and the n of a newline, and
+ * with '?' for other control characters and for bytes that are not UTF-8. Returns whether no '?' was needed. */
+bool rf_text_quote(struct rf_buf *to, struct rf_slice text);
 
 #endif

@@ -148,6 +148,12 @@ const struct rf_setting rf_node_settings[] = {
      "lowest level of the events that are logged"},
     {"log.format", RF_SET_CHOICE, AT(log.format), 0, 0, "logfmt", "logfmt", START,
      "format of the log"},
+    {"audit.file", RF_SET_PATH, AT(audit.file), 0, RF_PATH_MAX, "", NULL, LIVE,
+     "file that gets a line for each administrative call, each page of a backup or restore, and each 401 and 403"},
+    {"audit.read", RF_SET_PATTERNS, AT(audit.read), 0, 0, "", NULL, LIVE,
+     "tables whose reads, listings, feeds and updates also get lines in audit.file"},
+    {"audit.write", RF_SET_PATTERNS, AT(audit.write), 0, 0, "", NULL, LIVE,
+     "tables whose writes, deletes and updates also get lines in audit.file"},
     {"plugins.dir", RF_SET_PATH, AT(plugins.dir), 1, RF_PATH_MAX, "/usr/lib/ringfort/plugins", NULL,
      START, "directory of plugin files"},
     {"plugins.allow_io", RF_SET_BOOL, AT(plugins.allow_io), 0, 0, "false", NULL, START,
@@ -275,6 +281,12 @@ static void check_together(const struct rf_node_config *config, const struct rf_
     if (cert != gives(document, "tls", "client_key")) {
         place(problems, document, "tls", cert ? "client_cert" : "client_key",
               cert ? "tls.client_key is missing" : "tls.client_cert is missing");
+    }
+    const struct rf_tree *audit_file = rf_tree_find(document, "audit.file");
+    if (config->audit.read.n + config->audit.write.n != 0 &&
+        (audit_file == NULL || (audit_file->kind == RF_TREE_SCALAR && audit_file->text[0] == 0))) {
+        place(problems, document, "audit", config->audit.read.n != 0 ? "read" : "write",
+              "audit.file is missing");
     }
     check_largest_value(config, document, problems);
     check_listen(config, document, problems);

@@ -4,6 +4,11 @@
 
 #include "config/schema.h"
 
+struct rf_audit_config {
+    char                file[RF_PATH_MAX + 1]; /* "": the node has no audit log */
+    struct rf_addresses read, write;           /* patterns of tables */
+};
+
 struct rf_node_config {
     char    path[RF_PATH_MAX + 1]; /* path of the file for messages, as it was given */
     int64_t version;
@@ -88,6 +93,7 @@ struct rf_node_config {
         int64_t level; /* enum rf_log_level */
         int64_t format;
     } log;
+    struct rf_audit_config audit;
     struct {
         char                dir[RF_PATH_MAX + 1];
         bool                allow_io;

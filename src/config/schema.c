@@ -223,6 +223,10 @@ static struct rf_result parse_text(const struct rf_setting *row, const char *tex
                      : "");
         return rf_result(RF_CONFIG_INVALID);
     }
+    if (text[0] == 0 && row->type == RF_SET_PATH && row->min == 0) {
+        ret_text[0] = 0;
+        return rf_result(RF_OK);
+    }
     if (text[0] == 0) {
         return refuse(why, "must not be empty");
     }
@@ -282,6 +286,7 @@ static struct rf_result parse_number(const struct rf_setting *row, const char *t
     case RF_SET_ADDRESSES:
     case RF_SET_ORIGINS:
     case RF_SET_NAMES:
+    case RF_SET_PATTERNS:
     case RF_SET_SUBTREE:
     case RF_SET_NONE_OR_MAP:
     default:
@@ -305,7 +310,7 @@ static struct rf_result parse_number(const struct rf_setting *row, const char *t
 static bool is_list(const struct rf_setting *row)
 {
     return row->type == RF_SET_ADDRESSES || row->type == RF_SET_ORIGINS ||
-           row->type == RF_SET_NAMES;
+           row->type == RF_SET_NAMES || row->type == RF_SET_PATTERNS;
 }
 
 struct rf_result rf_setting_parse(const struct rf_setting *row, const char *text,
@@ -429,9 +434,10 @@ static bool add_address(struct rf_addresses *addresses, enum rf_setting_type typ
     bool   bare = type == RF_SET_ADDRESSES && (memchr(word, ':', n) == NULL || word[n - 1] == ']');
     size_t size =
         (size_t)snprintf(text, RF_ADDRESS_MAX + 1, "%.*s%s", (int)n, word, bare ? PEER_PORT : "");
-    bool fits = type == RF_SET_ORIGINS ? is_origin(text)
-                : type == RF_SET_NAMES ? rf_is_name(text)
-                                       : is_address(text);
+    bool fits = type == RF_SET_ORIGINS    ? is_origin(text)
+                : type == RF_SET_NAMES    ? rf_is_name(text)
+                : type == RF_SET_PATTERNS ? rf_is_name_pattern(text)
+                                          : is_address(text);
     if (size > RF_ADDRESS_MAX || !fits) {
         return false;
     }
@@ -473,7 +479,9 @@ static void take_addresses(struct checker *checker, const struct rf_setting *row
                           row->type == RF_SET_ORIGINS
                               ? "origins, such as https://app.example.com, in lower case"
                           : row->type == RF_SET_NAMES ? "names of letters, digits and . _ -"
-                                                      : "addresses host:port");
+                          : row->type == RF_SET_PATTERNS
+                              ? "names of tables, or their beginnings and a *"
+                              : "addresses host:port");
             return;
         }
     }
@@ -490,7 +498,7 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
     checker->seen[row - checker->rows] = true;
     if (entry->refused || (entry->kind == RF_TREE_EMPTY &&
                            (row->type == RF_SET_SUBTREE || row->type == RF_SET_ORIGINS ||
-                            row->type == RF_SET_NAMES))) {
+                            row->type == RF_SET_NAMES || row->type == RF_SET_PATTERNS))) {
         return;
     }
     if (entry->kind == RF_TREE_EMPTY) {
@@ -669,6 +677,7 @@ static size_t value_size(const struct rf_setting *row)
     case RF_SET_ADDRESSES:
     case RF_SET_ORIGINS:
     case RF_SET_NAMES:
+    case RF_SET_PATTERNS:
         return sizeof(struct rf_addresses);
     case RF_SET_INT:
     case RF_SET_SIZE:

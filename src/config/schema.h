@@ -20,6 +20,7 @@ enum rf_setting_type {
     RF_SET_ADDRESSES,   /* struct rf_addresses: a list, or a text with commas */
     RF_SET_ORIGINS,     /* struct rf_addresses: a list of https://host[:port], or "*" */
     RF_SET_NAMES,       /* struct rf_addresses: a list of what RF_SET_NAME takes */
+    RF_SET_PATTERNS,    /* struct rf_addresses: the same, or the beginning of a name and a '*' */
     RF_SET_VERSION,     /* int64_t: must be 1 */
     RF_SET_SUBTREE,     /* const struct rf_tree *: the caller checks it */
     RF_SET_NONE_OR_MAP, /* bool: true for the word `none`; the keys of a map have their own rows */
@@ -43,10 +44,10 @@ struct rf_addresses {
 struct rf_setting {
     const char          *path; /* dotted: "cluster.dead_after" */
     enum rf_setting_type type;
-    uint32_t             offset;   /* of the value in the typed struct */
-    int64_t              min, max; /* numbers: inclusive; text: max length */
-    const char          *def; /* as written in a file; NULL: the setting is required; "": unset */
-    const char *choices; /* CHOICE: "a|b|c"; other numbers: a word that means 0, such as "off" */
+    uint32_t             offset; /* of the value in the typed struct */
+    int64_t     min, max; /* numbers: inclusive; text: max length. A path with min 0 may be "" */
+    const char *def;      /* as written in a file; NULL: the setting is required; "": unset */
+    const char *choices;  /* CHOICE: "a|b|c"; other numbers: a word that means 0, such as "off" */
     /* When a change takes effect. A setting without effect causes a warning. */
     enum rf_setting_effect effect;
     const char            *doc;

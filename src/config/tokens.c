@@ -114,11 +114,7 @@ static void take_texts(const struct rf_tree *list, bool names, const struct rf_d
     for (uint32_t i = 0; i < list->n_children; i++) {
         const struct rf_tree *item = &list->children[i];
         size_t                size = !is_text(item) ? 0 : strlen(item->text);
-        char                  name[65] = "";
-        if (names && size != 0 && size < sizeof(name)) {
-            memcpy(name, item->text, size - (item->text[size - 1] == '*'));
-        }
-        if (size == 0 || (names && (size >= sizeof(name) || !rf_name_check(name)))) {
+        if (size == 0 || (names && !rf_is_name_pattern(item->text))) {
             rf_problem_at(
                 problems, document, item->line, item->column,
                 names ? "expected the name of a table, or its beginning and a *"
@@ -352,8 +348,7 @@ const struct rf_role *rf_tokens_role(const struct rf_tokens *tokens, const char 
 bool rf_role_has_table(const struct rf_role *role, const char *table)
 {
     for (const char *at = role->tables; *at != 0; at += strlen(at) + 1) {
-        size_t n = strlen(at);
-        if (strcmp(at, table) == 0 || (at[n - 1] == '*' && strncmp(at, table, n - 1) == 0)) {
+        if (rf_name_matches(at, table)) {
             return true;
         }
     }

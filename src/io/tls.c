@@ -499,6 +499,16 @@ bool rf_tls_identity(const SSL *ssl, const char *kind, char ret_cluster[64], cha
     return certificate != NULL && certificate_identity(certificate, kind, ret_cluster, ret_name);
 }
 
+void rf_tls_put_serial(const SSL *ssl, struct rf_buf *to)
+{
+    static const char   digits[] = "0123456789ABCDEF";
+    const ASN1_INTEGER *serial = X509_get0_serialNumber(SSL_get0_peer_certificate(ssl));
+    const uint8_t      *bytes = ASN1_STRING_get0_data(serial);
+    for (int i = 0; i < ASN1_STRING_length(serial); i++) {
+        rf_buf_append(to, (const char[]){digits[bytes[i] >> 4], digits[bytes[i] & 15]}, 2);
+    }
+}
+
 bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
                         uint64_t *ret_end_ms)
 {

@@ -5,7 +5,7 @@
 
 #include <openssl/ssl.h>
 
-#include "base/rc.h"
+#include "base/buf.h"
 
 enum rf_tls_role {
     RF_TLS_PEER_SERVER,  /* accepts peers: TLS 1.3, a certificate is required */
@@ -44,6 +44,8 @@ bool rf_tls_identity(const SSL *ssl, const char *kind, char ret_cluster[64], cha
  * @param ret_end_ms when the first certificate of its chain expires, since the epoch */
 bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
                         uint64_t *ret_end_ms);
+/* Appends the serial number of the other side's certificate in hex, as `openssl x509 -serial` prints it. It must have shown one. */
+void rf_tls_put_serial(const SSL *ssl, struct rf_buf *to);
 /* Does a list of the context, which may be newer than the connection, revoke the certificate that gave the client its role, or one of its
  * authorities? Thread: that of the context. */
 bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context);

@@ -67,6 +67,7 @@ static bool load_config(struct rf_server *server, const char *path, bool *ret_un
     rf_server_watch_begin(server);
     rf_check_certificate(config, &problems);
     rf_note_tls_end(server, config);
+    (void)rf_audit_file_check(config, &problems);
     (void)rf_tokens_load(config, &server->catalog.rights.file, &problems).rc;
     server->catalog.fixed_changed = rf_fixed_compare(config, &server->catalog.fixed, &problems);
     rf_server_restored_load(&server->restored, config, server->hash_secret, &problems);
@@ -316,6 +317,7 @@ static bool start_threads(struct rf_server *server)
     if (!can_listen(server)) {
         return false;
     }
+    rf_audit_file_init(&server->audit_file, &server->config);
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_init(&server->shard_hosts[s], server, s, why))) {
             return fail_start(why);
@@ -362,6 +364,9 @@ static void end_if_engines_hang(struct rf_server *server)
         n_calls += server->shard_hosts[s].background.engines.n_out;
     }
     if (n_calls != 0) {
+        for (uint32_t s = 0; s < server->n_shards; s++) {
+            rf_audit_log_close(&server->shard_hosts[s].audit);
+        }
         rf_hooks_stop(server->catalog.hooks);
         rf_log(RF_LOG_WARN, "stopped",
                "text=\"bye; %u calls of storage engines have not returned\"", n_calls);
@@ -389,6 +394,7 @@ static void stop(struct rf_server *server)
     rf_hooks_stop(server->catalog.hooks);
     rf_db_close(server->db);
     rf_change_log_close(server->change_log);
+    rf_audit_file_fini(&server->audit_file);
     rf_catalog_fini(&server->catalog);
     rf_mem_free(server->watched.config);
     rf_buf_fini(&server->restored.bytes);

@@ -99,6 +99,11 @@ class Raw:
             pass
         return self.kept == b""
 
+    def reset(self):
+        """Ends the connection as a client does that has crashed."""
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.socket.close()
+
     def close(self):
         self.socket.close()
 

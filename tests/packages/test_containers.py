@@ -13,6 +13,7 @@ import yaml
 from harness.roots import ROOT, Network, blocks, child_of, run, until
 
 CHART = ROOT / "packaging/helm/ringfort"
+AUDIT = ("--set", "audit.enabled=true", "--set", "audit.write={*}")
 VALUES = ["--set", "cluster=prod", "--set", "image.repository=registry.invalid/ringfort"]
 BACKUP = ["--set", "backup.enabled=true,backup.tokenSecret=saver"]
 
@@ -107,7 +108,12 @@ def test_compose(image, stack, scratch):
                 run("cp", "-a", image.path + volume["target"], scratch / volume["source"])
             mounts.append((scratch / volume["source"], volume["target"], volume.get("read_only", False)))
         command = service.get("command") or image.config["Cmd"]
-        container = Container(image, networks[name], command, service.get("environment", {}), mounts, scratch / f"{name}.log")
+        env = service.get("environment", {})
+        if name == "n1":
+            run("install", "-d", "-o", "7443", scratch / "audit")
+            mounts.append((scratch / "audit", "/var/log/ringfort", False))
+            env |= {"RINGFORT_AUDIT_FILE": "/var/log/ringfort/audit.log", "RINGFORT_AUDIT_WRITE": "cards,def*"}
+        container = Container(image, networks[name], command, env, mounts, scratch / f"{name}.log")
         return stack.enter_context(contextlib.closing(container))
 
     client = ["ringfort", "--url", "https://localhost:7443", "--ca", "/etc/ringfort/ca.crt", "--token-file", "/etc/ringfort/token"]
@@ -127,6 +133,7 @@ def test_compose(image, stack, scratch):
         assert "n3" in nodes[1].run("ringfort", "status")
         for node in nodes:
             node.stop()
+    assert 'op=put table=default key="greeting"' in (scratch / "audit/audit.log").read_text()
 
 
 def render(*words, code=0):
@@ -162,6 +169,14 @@ def test_the_chart_has_a_change_log():
     assert storage() == shipped and shipped["change_log"]
     assert storage("--set", "config.storage.block_cache=1GiB") == {**shipped, "block_cache": "1GiB"}
     assert storage("--set", "config.storage.change_log=0") == {"change_log": 0}
+
+
+def test_the_chart_has_an_audit_log_on_request():
+    assert "audit" not in str(objects())
+    assert "set audit.enabled" in render(*VALUES, "--set", "audit.read={cards}", code=1)
+    stateful = objects(*AUDIT)["StatefulSet", "ringfort"]["spec"]
+    assert [claim["metadata"]["name"] for claim in stateful["volumeClaimTemplates"]] == ["data", "audit"]
+    assert objects(*AUDIT, "--set", "audit.read={cards}")["StatefulSet", "ringfort"]["spec"]["template"] != stateful["template"]
 
 
 def test_chart_in_a_region(scratch):
@@ -267,7 +282,7 @@ def test_pods(image, installed, stack, scratch):
     (make_secret,) = [text for text in blocks("docs/install.md", "sh") if "secret" in text]
     installed.run(f"mkdir helm; cd helm\n{make_secret}", "alice")
     shutil.move(installed.path / "home/alice/helm", scratch)
-    found = objects()
+    found = objects(*AUDIT)
     stateful = found["StatefulSet", "ringfort"]["spec"]
     pod = stateful["template"]["spec"]
     (container,), group = pod["containers"], pod["securityContext"]["fsGroup"]
@@ -283,8 +298,9 @@ def test_pods(image, installed, stack, scratch):
     def start(number, place):
         fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{place}"}
         env = {one["name"]: fields[one["valueFrom"]["fieldRef"]["fieldPath"]] for one in container["env"]}
-        volumes["data"] = scratch / f"data-{number}"
-        run("install", "-d", "-g", group, "-m", "2775", volumes["data"], volumes["data"] / "lost+found")
+        for claim in ("data", "audit"):
+            volumes[claim] = scratch / f"{claim}-{number}"
+            run("install", "-d", "-g", group, "-m", "2775", volumes[claim], volumes[claim] / "lost+found")
         mounts = [(volumes[one["name"]], one["mountPath"], one.get("readOnly", False)) for one in container["volumeMounts"]]
         mounts.append((scratch / "hosts", "/etc/hosts", True))
         return stack.enter_context(contextlib.closing(Container(image, network.hosts[place], container["command"], env, mounts, scratch / f"{number}.log")))
@@ -309,6 +325,7 @@ def test_pods(image, installed, stack, scratch):
     client = ["env", f"RINGFORT_TOKEN={token}", "ringfort", "--url", "https://ringfort.db.svc:7443", "--ca", "/etc/ringfort/secret/ca.crt"]
     pods[1].run(*client, "put", "greeting", "hello")
     assert '"key":"greeting"' in pods[1].run(*client, "changes", "--once")
+    until(lambda: 'op=put table=default key="greeting"' in (scratch / "audit-0/audit.log").read_text(), "the write has its line")
     pods[1].run(*client, "role", "set", "backup", "*", "--allow", "backup")
     saver = json.loads(pods[1].run(*client, "token", "create", "saver", "--role", "backup", "-o", "json"))["token"]
     until(lambda: all("saver" in pod.run("ringfort", "token", "ls") for pod in pods), "all nodes know the token")

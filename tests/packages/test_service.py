@@ -61,7 +61,7 @@ def block(words, page=MANUAL):
 def machines(installed, module_scratch):
     """The operator's machine, and those of n1 to n3 with a running cluster."""
     model = installed.copy(module_scratch / "model")
-    model.install("systemd", "dbus", "openssh-server", "curl")
+    model.install("systemd", "dbus", "openssh-server", "curl", "logrotate")
     model.run("mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; echo 'StrictHostKeyChecking accept-new' > .ssh/config", "alice")
     model.run("install -D /home/alice/.ssh/id_ed25519.pub .ssh/authorized_keys; : > /etc/machine-id")
     with contextlib.ExitStack() as stack:
@@ -123,6 +123,18 @@ def test_backup_timer(machines):
     for path in ("/etc/ringfort-backup", "/var/backups/ringfort"):
         assert "Permission denied" in n1.run(f"runuser -u ringfort ls {path}", code=2)
     assert float(re.search(r"Overall exposure level for \S+: (\S+)", n1.run("systemd-analyze security ringfort-backup"))[1]) <= 2
+
+
+def test_audit_log(machines):
+    """The manual's settings work within the unit's restrictions, and its command finds a read in a file that logrotate has packed."""
+    n1, (settings,) = machines[1], [text for text in blocks("docs/access.md", "yaml") if "audit:" in text]
+    n1.run(f"cat >> /etc/ringfort/ringfort.yaml <<'END'\n{settings}END\nsystemctl reload ringfort")
+    for _ in range(2):
+        until(lambda: "op=get" in n1.run("ringfort get --table cards ann/1 --url unix:/var/lib/ringfort/admin.sock; cat /var/log/ringfort/audit.log", code=None),
+              "the read has its line")
+        n1.run("sleep 1; logrotate --force /etc/logrotate.d/ringfort")
+    n1.run("rm /var/log/ringfort/audit.log-*[0-9]")
+    assert 'who="uid:0"' in n1.run(block("zcat", "docs/access.md").replace("yesterday", "today"))
 
 
 def test_reload(machines):

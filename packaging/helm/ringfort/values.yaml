@@ -34,6 +34,15 @@ storage:
   # Default: that of the Kubernetes cluster.
   className: ""
 
+# Each pod gets a second volume, with the file /var/log/ringfort/audit.log (docs/access.md). Nothing rotates it: rename it, and ship it from there.
+# In an installed chart, a change of `enabled` takes the steps for growing the volumes (docs/install.md).
+audit:
+  enabled: false
+  # The tables whose reads and writes get lines, such as [cards, "user_*"].
+  read: []
+  write: []
+  size: 10Gi
+
 resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 2Gi}

@@ -137,6 +137,26 @@ static void print_tables(json_t *tables)
     }
 }
 
+static bool print_auditors(json_t *nodes, json_t *audits, const char *before)
+{
+    size_t  i = 0, n = 0;
+    json_t *node = NULL;
+    json_array_foreach (nodes, i, node) {
+        if (json_object_get(node, "audits") == audits) {
+            printf("%s%s", n++ == 0 ? before : ", ", rf_cli_text(node, "name"));
+        }
+    }
+    return n != 0;
+}
+
+static void print_audit(json_t *nodes)
+{
+    if (print_auditors(nodes, json_true(), "audit log: on at ")) {
+        bool has_gap = print_auditors(nodes, json_false(), "; off at ");
+        printf("%s\n\n", has_gap ? "  ! requests to a node without it leave no line" : "");
+    }
+}
+
 static int run_status(struct rf_cli *cli)
 {
     json_t *root = NULL;
@@ -159,6 +179,7 @@ static int run_status(struct rf_cli *cli)
         printf("release: new features wait for %s  ! upgrade it and start it, or remove it\n\n",
                rf_cli_text(root, "upgrade_waits_for"));
     }
+    print_audit(json_object_get(root, "nodes"));
     rf_cli_print_plugin_differences(root);
     print_topology(json_object_get(root, "topology"));
     print_repair(json_object_get(root, "repair"));

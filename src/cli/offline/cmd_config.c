@@ -1,8 +1,11 @@
 /* The commands config check, explain and defaults. */
+#include <errno.h>
 #include <jansson.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/file.h"
@@ -129,6 +132,17 @@ static void check_plugin_dir(struct checking *checking)
     }
 }
 
+/* The file itself is left to the server, whose user must own it. */
+static void check_audit_dir(const struct rf_node_config *node, struct rf_problems *problems)
+{
+    char dir[RF_PATH_MAX + 1];
+    memcpy(dir, node->audit.file, sizeof(dir));
+    if (dir[0] != 0 && access(dirname(dir), F_OK) != 0 && errno != EACCES) {
+        rf_problem_of(problems, node->path, "audit.file", "the directory of %s does not exist",
+                      node->audit.file);
+    }
+}
+
 static void on_wrong_file(void *user, const char *file, const char *why)
 {
     struct checking *checking = user;
@@ -165,6 +179,7 @@ static uint32_t check_all(const char *path, struct rf_problems *problems)
             (void)rf_table_dir_load(node, check_table, &checking, problems).rc;
         }
         check_tls(&checking);
+        check_audit_dir(node, problems);
         rf_fixed_put_node(&checking.fixed, node, rf_hash_secret_load(node, problems));
         (void)rf_tokens_load(node, tokens, problems).rc;
         (void)rf_fixed_compare(node, &checking.fixed, problems);
@@ -258,6 +273,7 @@ static const char *type_name(enum rf_setting_type type)
         [RF_SET_ADDRESSES] = "list of host:port",
         [RF_SET_ORIGINS] = "list of https://host",
         [RF_SET_NAMES] = "list of names",
+        [RF_SET_PATTERNS] = "list of names, or NAME*",
         [RF_SET_VERSION] = "1",
         [RF_SET_SUBTREE] = "map, declared by the plugin",
         [RF_SET_NONE_OR_MAP] = "none, or a map",

@@ -25,6 +25,7 @@ static bool may_answer(const struct rf_route *route, enum rf_rc rc)
     return has_code(of_all, rc) || has_code(route->errors, rc) ||
            ((rc == RF_UNAUTHENTICATED || rc == RF_FORBIDDEN) && route->right != RF_RIGHT_NONE) ||
            (rc == RF_RATE_LIMITED && route->right == RF_RIGHT_ITEMS) ||
+           (rc == RF_AUDIT_BEHIND && route->right != RF_RIGHT_NONE) ||
            (rc == RF_NOT_ACCEPTABLE && route->media != NULL);
 }
 

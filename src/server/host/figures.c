@@ -59,6 +59,7 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
            (rf_region_needs_rebuild(host) ? RF_ALARM_REGION_DAMAGED : 0) |
            (rf_control_split(host->control) != NULL ? RF_ALARM_SPLIT : 0) |
            (keeps_tombstones(host) ? RF_ALARM_TOMBSTONES : 0) |
+           (rf_audit_logs_are_behind(server) ? RF_ALARM_AUDIT_BEHIND : 0) |
            (has_late_hook(server) ? RF_ALARM_HOOK_BEHIND : 0) |
            (rf_catalog_count_degraded(&server->catalog, &merging) != 0 ? RF_ALARM_PLUGIN : 0) |
            (host->stopping ? RF_ALARM_STOPPING : 0) | (stuck ? RF_ALARM_CHANGE_STUCK : 0);
@@ -163,6 +164,7 @@ void rf_meter_gauge(struct rf_meter *meter, struct rf_server *server)
     uint64_t                  *of = meter->figures.of;
     size_t                     resident = 0;
     (void)uv_resident_set_memory(&resident);
+    of[RF_FIGURE_ALARMS] |= rf_server_config(server)->audit.file[0] != 0 ? RF_FACT_AUDITS : 0;
     of[RF_FIGURE_MEMORY_BYTES] = resident;
     of[RF_FIGURE_DATA_BYTES] =
         stats.store.file_bytes + stats.store.engine_bytes + stats.store.wal_live_bytes;
@@ -176,8 +178,8 @@ bool rf_meter_tick(struct rf_meter *meter, const struct rf_control_host *host,
 {
     struct rf_server          *server = host->base.server;
     struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
-    rf_meter_gauge(meter, server);
     meter->figures.of[RF_FIGURE_ALARMS] = find_alarms(host, &stats);
+    rf_meter_gauge(meter, server);
     add_table_alarms(&meter->figures, host);
     rf_histogram_merge(&meter->latencies, latencies);
     if (meter->ticks == 0) { /* the first window begins with the node, when all counters were 0 */

@@ -44,6 +44,9 @@ enum rf_figure {
 #define RF_ALARM_CUT_OFF 0x10000u
 #define RF_ALARM_REGION_DAMAGED 0x20000u
 #define RF_ALARM_SPLIT 0x40000u
+#define RF_ALARM_AUDIT_BEHIND 0x80000u
+/* The upper half of that figure has facts that are no trouble. */
+#define RF_FACT_AUDITS (UINT64_C(1) << 32)
 
 #define RF_TABLE_ALARMS_MAX 64u
 
@@ -77,7 +80,7 @@ struct rf_meter {
 struct rf_control_host;
 struct rf_server;
 
-/* Renews the figures that need no window: memory, disk and uptime. Thread: control. */
+/* Renews the figures that need no window: facts, memory, disk and uptime. Thread: control. */
 void rf_meter_gauge(struct rf_meter *meter, struct rf_server *server);
 /* Renews all of meter->figures. Returns whether a window has ended. Call it once a second. Thread: control.
  * @param latencies of clients since the last call */

@@ -145,6 +145,7 @@ static bool take_reload(struct rf_task *task, struct rf_thread *thread)
     if (auth != NULL) {
         rf_rights_swap(host, &reload->live.auth);
     }
+    rf_audit_log_configure(&host->audit, &reload->audit);
     bool renews = reload->https != NULL;
     swap_context(&host->https, &reload->https);
     swap_context(&host->peers.server_tls, &reload->peer_server);
@@ -202,6 +203,7 @@ static bool send_to_shards(struct rf_server *server, struct rf_thread *control,
         struct rf_reload *reload = RF_NEW(struct rf_reload);
         if (reload != NULL) {
             rf_live_init(&reload->live, config, auth);
+            reload->audit = config->audit;
         }
         bool made = reload != NULL && (!tls_ok || rf_ok(rf_contexts_make(config, reload, why)));
         if (made) {
@@ -324,6 +326,11 @@ static bool log_outcome(const struct report *report, const struct rf_problems *p
     return ok;
 }
 
+const struct rf_node_config *rf_server_config(const struct rf_server *server)
+{
+    return server->watched.config == NULL ? &server->config : server->watched.config;
+}
+
 bool rf_server_reload(struct rf_server *server, struct rf_thread *control,
                       struct rf_buf *ret_report)
 {
@@ -336,6 +343,9 @@ bool rf_server_reload(struct rf_server *server, struct rf_thread *control,
         rf_problem(&problems, "out of memory");
     } else if (rf_ok(rf_node_config_load(server->config_path, config, &problems))) {
         rf_node_config_fit(config, rf_memory_limit(""));
+        if (!rf_audit_file_check(config, &problems)) {
+            config->audit = rf_server_config(server)->audit;
+        }
         /* Compared with the configuration of the start: that one is in force. */
         rf_schema_diff(rf_node_settings, rf_n_node_settings, &server->config, config, on_changed,
                        &report);
@@ -375,10 +385,9 @@ void rf_server_watch_begin(struct rf_server *server)
 void rf_server_watch(struct rf_server *server, struct rf_thread *control)
 {
     struct rf_watched           *watched = &server->watched;
-    const struct rf_node_config *config =
-        watched->config == NULL ? &server->config : watched->config;
-    uint64_t now = digest_files(config);
-    bool     rests = now == watched->seen;
+    const struct rf_node_config *config = rf_server_config(server);
+    uint64_t                     now = digest_files(config);
+    bool                         rests = now == watched->seen;
     watched->seen = now;
     if (rests && now != watched->taken) {
         struct rf_problems problems = {0};

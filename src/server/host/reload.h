@@ -9,9 +9,10 @@
 
 /* What one shard thread takes over. */
 struct rf_reload {
-    struct rf_task task;
-    struct rf_live live;                              /* auth NULL: keep the old tokens */
-    SSL_CTX       *https, *peer_server, *peer_client; /* NULL: keep the old ones */
+    struct rf_task         task;
+    struct rf_audit_config audit;
+    struct rf_live         live;                              /* auth NULL: keep the old tokens */
+    SSL_CTX               *https, *peer_server, *peer_client; /* NULL: keep the old ones */
 };
 
 /* Fills `live`, which gets a reference to `auth`; NULL stays NULL. */
@@ -45,5 +46,8 @@ int64_t rf_tls_left_s(const struct rf_server *server);
 /* Checks that the node's certificate names this node and is valid now. Adds problems to the
  * list. Blocks. */
 void rf_check_certificate(const struct rf_node_config *config, struct rf_problems *problems);
+
+/* The configuration of the last reload, or else that of the start. Thread: control's. */
+const struct rf_node_config *rf_server_config(const struct rf_server *server);
 
 #endif

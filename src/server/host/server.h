@@ -9,6 +9,7 @@
 #include "core/control/control.h"
 #include "core/shard/shard.h"
 #include "server/catalog/catalog.h"
+#include "server/host/audit_file.h"
 #include "server/host/thread.h"
 #include "server/host/restored.h"
 #include "storage/db.h"
@@ -76,6 +77,7 @@ struct rf_server {
     struct rf_node_config       config;
     struct rf_db               *db;
     struct rf_change_log       *change_log; /* NULL: storage.change_log is off */
+    struct rf_audit_file        audit_file;
     struct rf_catalog           catalog;
     struct rf_watched           watched;
     struct rf_tls_end           tls_end; /* of the files in use */

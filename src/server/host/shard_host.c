@@ -737,6 +737,7 @@ struct rf_result rf_shard_host_init(struct rf_shard_host *host, struct rf_server
     uv_mutex_init(&host->published_lock);
     RF_TRY(rf_shard_log_init(&host->log, &host->base.loop.uv, host->store, on_log_written, host));
     rf_background_open(host);
+    rf_audit_log_open(&host->audit, &host->base);
     RF_TRY(rf_links_init(host, ret_why));
     return server->client_ops->open(host, ret_why);
 }
@@ -779,6 +780,7 @@ void rf_shard_host_fini(struct rf_shard_host *host)
         uv_run(&host->base.loop.uv, UV_RUN_ONCE);
     }
     host->base.server->client_ops->fini(host);
+    rf_audit_log_close(&host->audit);
     rf_links_fini(host);
     rf_queue_fini(&host->queue);
     rf_watches_fini(&host->watches);

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "server/host/watches.h"
 #include "io/listener.h"
+#include "server/host/audit_log.h"
 #include "server/host/background.h"
 #include "server/host/dial_queue.h"
 #include "server/host/hot_keys.h"
@@ -69,6 +70,7 @@ struct rf_shard_host {
     uint64_t       layouts_logged; /* layout_refusals in the last line about them */
     struct rf_live live;
     struct rf_background background;
+    struct rf_audit_log  audit;
     struct rf_clients   *clients; /* from client_ops->open until client_ops->release */
     SSL_CTX             *https;   /* for new connections of clients */
     /* Of operations on items since the counters were last published, in microseconds. */

@@ -95,6 +95,7 @@ struct rf_clients {
     uint32_t                n_relays;
     uint64_t helper;    /* the node that has performed the last request for this one; 0: none has */
     struct rf_buf body; /* scratch: of the response that is being made */
+    struct rf_buf audit_line;  /* scratch: audit_lines.c */
     uint64_t      by_class[6]; /* answers: 2xx, 3xx, … */
     uint64_t      date_s;      /* since the epoch: the time in `date` */
     char          date[32];    /* for the Date header */

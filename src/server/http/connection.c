@@ -548,6 +548,7 @@ static void fini_clients(struct rf_shard_host *host)
 static void release_clients(struct rf_shard_host *host)
 {
     rf_buf_fini(&host->clients->body);
+    rf_buf_fini(&host->clients->audit_line);
     rf_mem_free(host->clients);
     host->clients = NULL;
 }

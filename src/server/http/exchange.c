@@ -11,6 +11,7 @@
 #include "io/clock.h"
 #include "server/http/admit.h"
 #include "server/http/audit.h"
+#include "server/http/audit_lines.h"
 #include "server/http/connection.h"
 #include "server/http/cors.h"
 #include "server/http/events.h"
@@ -89,6 +90,7 @@ void rf_exchange_free(struct rf_exchange *exchange)
             exchange->next_orphan->orphan_at = exchange->orphan_at;
         }
     }
+    rf_audit_end(exchange, RF_AUDIT_UNANSWERED);
     rf_exchange_hold(exchange, 0);
     rf_receive_forget(exchange);
     if (exchange->flows) {
@@ -325,6 +327,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
         rf_usage_refusal(&host->clients->usage, exchange->principal, status);
     }
     rf_audit_result(exchange, status);
+    rf_audit_end(exchange, status);
     exchange->done = !exchange->flows;
     if (http == NULL) {
         rf_exchange_free(exchange);

@@ -42,10 +42,11 @@ struct rf_item_op {
      * the write in turn. NULL: the operation is no conditional write. */
     struct rf_client_op *then;
     void (*on_reply)(struct rf_item_op *op, const struct rf_reply *reply);
-    struct rf_pager *pager;         /* of a listing: api/pager.h; one block of memory */
-    struct rf_buf    result;        /* of a listing: the page so far */
-                                    /* In a batch: */
-    const struct rf_item_op *after; /* an earlier one on the same item; NULL: there is none */
+    struct rf_pager *pager;              /* of a listing: api/pager.h; one block of memory */
+    struct rf_buf    result;             /* of a listing: the page so far */
+                                         /* In a batch: */
+    const struct rf_item_op *after;      /* an earlier one on the same item; NULL: there is none */
+    uint32_t                 audit_note; /* audit_lines.h */
     size_t                   result_at, result_size; /* in batch.results of the exchange */
 };
 
@@ -102,6 +103,7 @@ struct rf_exchange {
             expires_ms; /* of its rights, by the wall clock: those of token or certificate, or when rights were revoked; 0: never */
     char    trace[33];  /* id of the trace that the request belongs to (traceparent); "": none */
     uint8_t origin;     /* of http.cors_origins: its index + 1; 0: none (cors.h) */
+    struct rf_audit_notes  *audit;        /* audit_lines.h; NULL: it has none */
     struct rf_work         *work;         /* freed with the exchange; may be NULL */
     struct rf_precondition *precondition; /* If-Match and If-None-Match; NULL: neither */
     struct rf_incoming     *incoming;     /* connection.h; NULL: its body has come */

@@ -8,6 +8,7 @@
 #include "server/http/access.h"
 #include "server/http/admit.h"
 #include "server/http/audit.h"
+#include "server/http/audit_lines.h"
 #include "server/http/connection.h"
 #include "server/http/cors.h"
 #include "server/http/crowd.h"
@@ -25,6 +26,15 @@ bool rf_receive_has_room(const struct rf_exchange *exchange, uint64_t size)
         own > RF_HOLD_FREE || (size != 0 && exchange->conn->held + own + size > RF_HOLD_FREE);
     return rf_admit_has_room(exchange->host,
                              counts && size <= RF_HOLD_FREE ? RF_HOLD_FREE + 1 : size);
+}
+
+static enum rf_rc check_access(struct rf_exchange *exchange, char ret_detail[200])
+{
+    enum rf_rc rc = rf_access_check(exchange, ret_detail);
+    if (rc == RF_UNAUTHENTICATED || rc == RF_FORBIDDEN) {
+        rf_audit_refusal(exchange);
+    }
+    return rc;
 }
 
 static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200])
@@ -46,7 +56,7 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
         host->clients->crowd.refused++;
         return RF_OVERLOADED;
     }
-    rc = rf_access_check(exchange, ret_detail);
+    rc = check_access(exchange, ret_detail);
     if (rc == RF_FORBIDDEN && route->right >= RF_RIGHT_BACKUP) {
         rf_audit_call(exchange);
     }
@@ -235,7 +245,7 @@ void rf_receive_handle(struct rf_exchange *exchange)
     char                   detail[200] = "";
     rf_assert(exchange->request != NULL);
     if (incoming != NULL) {
-        rc = rf_access_check(exchange, detail); /* it may have been revoked meanwhile */
+        rc = check_access(exchange, detail); /* it may have been revoked meanwhile */
         exchange->body = rf_buf_slice(&incoming->body);
         exchange->incoming = NULL;
     }
@@ -246,6 +256,7 @@ void rf_receive_handle(struct rf_exchange *exchange)
     if (route->right >= RF_RIGHT_BACKUP && route->class != RF_CLASS_ROWS &&
         (route->method != RF_HTTP_GET || route->audited)) {
         rf_audit_call(exchange);
+        rc = rc == RF_OK ? rf_audit_admin(exchange, detail) : rc;
     }
     if (rc == RF_OK) {
         rc = take_precondition(exchange, detail);

@@ -52,6 +52,12 @@ auth:
   tokens_file: /etc/ringfort/secret/tokens.yaml
 storage:
   change_log: 1GiB
+{{- if .Values.audit.enabled }}
+audit:
+  file: /var/log/ringfort/audit.log
+  read: {{ toJson .Values.audit.read }}
+  write: {{ toJson .Values.audit.write }}
+{{- end }}
 tables_dir: tables.d
 {{- end }}
 

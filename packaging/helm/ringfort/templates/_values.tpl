@@ -12,11 +12,13 @@ back. What was typed for others is lost: 1.10 has become 1.1, and no has become 
 
 {{/* Gives the values their types, in place, and refuses those that would be misread. It prints nothing. Each template that reads them begins with it. */}}
 {{- define "ringfort.values" -}}
+{{- /* `helm upgrade --reuse-values` from an earlier chart brings no such section. */}}
+{{- $_ := set .Values "audit" (.Values.audit | default dict) }}
 {{- $kinds := dict
   "name" (list "cluster" "region")
   "optional" (list "image.tag" "secret" "domain" "storage.className" "backup.tokenSecret" "backup.keySecret" "backup.claim" "backup.s3.secret" "backup.serviceAccount.name")
-  "list" (list "image.pullSecrets" "backup.options")
-  "switch" (list "racksFromZones" "onePerMachine" "backup.enabled") }}
+  "list" (list "image.pullSecrets" "backup.options" "audit.read" "audit.write")
+  "switch" (list "racksFromZones" "onePerMachine" "backup.enabled" "audit.enabled") }}
 {{- range $kind, $paths := $kinds }}
   {{- range $path := $paths }}
     {{- $map := $.Values }}
@@ -39,6 +41,7 @@ back. What was typed for others is lost: 1.10 has become 1.1, and no has become 
 {{- end }}
 {{- if not (regexMatch "^[0-9]+$" (toString .Values.replicas)) }}{{ fail "replicas must be a number of pods, such as 3" }}{{ end }}
 {{- if gt (len (.Values.seeds | default list)) 32 }}{{ fail "seeds must be a list of at most 32 addresses" }}{{ end }}
+{{- if and (or .Values.audit.read .Values.audit.write) (not .Values.audit.enabled) }}{{ fail "set audit.enabled, or remove audit.read and audit.write" }}{{ end }}
 {{- if .Values.backup.enabled }}
   {{- /* The units of src/config/spelling.c. With another one, no backup would ever be deleted. */}}
   {{- $unit := "(m|(?i:ms|msec|(milli)?seconds?|s|secs?|mins?|minutes?|h|hrs?|hours?|d|days?|w|weeks?))" }}

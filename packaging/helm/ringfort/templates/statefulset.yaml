@@ -27,7 +27,7 @@ spec:
       labels:
         {{- include "ringfort.labels" . | nindent 8 }}
       annotations:
-        checksum/config: {{ print (toYaml .Values.config) (.Values.region | default "") (.Values.domain | default "") | sha256sum | quote }}
+        checksum/config: {{ print (toYaml .Values.config) (.Values.region | default "") (.Values.domain | default "") (ternary (toYaml .Values.audit) "" .Values.audit.enabled) | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -92,6 +92,9 @@ spec:
             - {name: data, mountPath: /var/lib/ringfort}
             - {name: config, mountPath: /etc/ringfort/config, readOnly: true}
             - {name: secret, mountPath: /etc/ringfort/secret, readOnly: true}
+            {{- if .Values.audit.enabled }}
+            - {name: audit, mountPath: /var/log/ringfort}
+            {{- end }}
       volumes:
         - name: config
           configMap:
@@ -110,13 +113,17 @@ spec:
             # 0440: a node refuses a key that every user may read.
             defaultMode: 288
   volumeClaimTemplates:
+    {{- $claims := list (list "data" .Values.storage.size) }}
+    {{- if .Values.audit.enabled }}{{ $claims = append $claims (list "audit" (.Values.audit.size | default "10Gi")) }}{{ end }}
+    {{- range $claims }}
     - metadata:
-        name: data
+        name: {{ first . }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
+        {{- with $.Values.storage.className }}
         storageClassName: {{ . | quote }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ last . }}
+    {{- end }}

@@ -17,6 +17,7 @@
 #include "server/host/control_host.h"
 #include "server/host/releases.h"
 #include "server/host/reload.h"
+#include "server/http/audit_lines.h"
 #include "server/http/relay.h"
 
 /* ---- Ring and status ---------------------------------------------------------------------- */
@@ -316,6 +317,9 @@ static bool take_table(struct rf_exchange *exchange, const struct rf_table **ret
                    rf_role_has_table(exchange->role, item.table);
         *ret_table = may ? rf_api_table(exchange->host, &item) : NULL;
         valid = *ret_table != NULL && (*ret_table)->side[0].serving != NULL;
+        if (!may) {
+            rf_audit_refusal(exchange);
+        }
         item.rc = !may ? RF_FORBIDDEN : item.rc == RF_OK ? RF_QUORUM_UNAVAILABLE : item.rc;
     } else {
         item.rc = RF_BAD_QUERY;

@@ -23,6 +23,7 @@ void rf_api_put_figures(struct rf_buf *body, struct rf_shard_host *host, uint16_
         !rf_reports_find(&host->base.server->control->reports, member, &figures)) {
         return;
     }
+    rf_json_bool(body, "audits", (figures.of[RF_FIGURE_ALARMS] & RF_FACT_AUDITS) != 0);
     rf_json_open(body, "figures", "{");
     put_thousandths(body, "reads_per_second", figures.of[RF_FIGURE_READS]);
     put_thousandths(body, "writes_per_second", figures.of[RF_FIGURE_WRITES]);

@@ -14,6 +14,7 @@
 #include "server/api/admin/body.h"
 #include "server/catalog/rights.h"
 #include "server/http/access.h"
+#include "server/http/audit_lines.h"
 
 #define BODY_MAX 4096u
 
@@ -245,6 +246,12 @@ static bool is_past(const char *time)
     return rf_spelling_instant(rf_slice_str(time), &ms) && ms <= (int64_t)rf_clock_now().wall_ms;
 }
 
+static void audit_token(struct rf_exchange *exchange, const char *id, const char *role)
+{
+    rf_audit_field(exchange, "made", rf_slice_str(id));
+    rf_audit_name(exchange, "made_role", role);
+}
+
 void rf_api_token_create(struct rf_exchange *exchange)
 {
     struct rf_buf   text = {0}, members = {0};
@@ -271,6 +278,7 @@ void rf_api_token_create(struct rf_exchange *exchange)
             exchange, RF_INVALID_VALUE,
             "expires lies in the past, by this node's clock: the token would never work", NULL);
     } else if (make_token(id, role, expires == NULL ? NULL : utc, &text, &members)) {
+        audit_token(exchange, id, role);
         change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
     } else {
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
@@ -320,6 +328,7 @@ void rf_api_token_import(struct rf_exchange *exchange)
         if (text.failed) {
             rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
         } else {
+            audit_token(exchange, id, role);
             change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
         }
     }

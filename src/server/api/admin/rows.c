@@ -3,15 +3,15 @@
 #include "server/api/table_lookup.h"
 #include "server/http/relay.h"
 
-const struct rf_table *rf_api_rows_table(struct rf_exchange *exchange)
+const struct rf_table *rf_api_rows_table(struct rf_exchange *exchange, enum rf_audit_op op)
 {
     struct rf_item_request item = {.kind = RF_CLIENT_GET};
     rf_item_take(&item, RF_FIELD_TABLE, exchange->captured[0]);
-    const struct rf_table *table =
-        item.errors.size == 0 ? rf_api_table(exchange->host, &item) : NULL;
+    item.rc = item.errors.size == 0 ? rf_audit_table(exchange, op, item.table, item.detail)
+                                    : RF_TABLE_NOT_FOUND;
+    const struct rf_table *table = item.rc == RF_OK ? rf_api_table(exchange->host, &item) : NULL;
     if (table == NULL && !(item.elsewhere && rf_relay(exchange, item.detail))) {
-        rf_exchange_problem(exchange, item.errors.size == 0 ? item.rc : RF_TABLE_NOT_FOUND,
-                            item.detail[0] == 0 ? NULL : item.detail, NULL);
+        rf_exchange_problem(exchange, item.rc, item.detail[0] == 0 ? NULL : item.detail, NULL);
     }
     rf_item_fini(&item);
     return table;

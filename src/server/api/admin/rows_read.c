@@ -22,6 +22,7 @@ struct reading {
     uint64_t             cluster, n_partitions; /* as the client expects them */
     uint64_t             known_ms;              /* older rows are given by their names */
     size_t               read_bytes;
+    uint32_t             n_rows;
     bool                 more;    /* the interval goes on behind the page */
     bool                 clashed; /* in the last step; a new page would do so again */
     bool                 is_degraded;
@@ -80,6 +81,7 @@ static enum rf_rc add_rows(struct rf_item_op *op, const struct rf_reply *reply)
         found++;
     }
     rf_listing_advance(&reading->pager.at, reply, found, WANTED);
+    reading->n_rows += found;
     reading->more = more;
     reading->is_degraded = reading->is_degraded || reply->is_degraded;
     reading->clashed = reply->end == RF_PAGE_CLASH;
@@ -114,6 +116,7 @@ static void finish(struct rf_item_op *op, enum rf_rc rc, const struct rf_reply *
         page.token = op->pager->at.step.token;
         page.key = rf_list_key(&op->pager->key);
     }
+    rf_audit_set_count(op->exchange, reading->n_rows);
     rf_row_page_end(&op->result, &page);
     if (rc != RF_OK || op->result.failed) {
         rf_pager_problem(op->exchange, rc != RF_OK ? rc : RF_NO_MEMORY);
@@ -159,7 +162,7 @@ static enum rf_rc prepare(struct rf_exchange *exchange, const struct rf_table *t
 
 void rf_api_rows_read(struct rf_exchange *exchange)
 {
-    const struct rf_table *table = rf_api_rows_table(exchange);
+    const struct rf_table *table = rf_api_rows_table(exchange, RF_AUDIT_BACKUP);
     if (table == NULL) {
         return;
     }

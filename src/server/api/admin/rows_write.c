@@ -14,6 +14,7 @@ static void answer_stored(struct rf_exchange *exchange)
     rf_json_open(&body, NULL, "{");
     rf_json_u64(&body, "stored", exchange->n_ops);
     rf_json_close(&body, "}");
+    rf_audit_set_count(exchange, exchange->n_ops);
     rf_exchange_json(exchange, 200, &body);
 }
 
@@ -99,7 +100,7 @@ static bool names_restore(struct rf_slice query, const struct rf_restoring *rest
 
 void rf_api_rows_write(struct rf_exchange *exchange)
 {
-    const struct rf_table *viewed = rf_api_rows_table(exchange);
+    const struct rf_table *viewed = rf_api_rows_table(exchange, RF_AUDIT_RESTORE);
     if (viewed == NULL) {
         return;
     }

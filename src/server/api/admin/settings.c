@@ -52,6 +52,7 @@ static void put_setting(struct rf_buf *body, const struct rf_setting *row, const
     case RF_SET_ADDRESSES:
     case RF_SET_ORIGINS:
     case RF_SET_NAMES:
+    case RF_SET_PATTERNS:
         put_addresses(body, row->path, value);
         break;
     case RF_SET_NONE_OR_MAP:
@@ -71,11 +72,10 @@ static bool show_config(struct rf_task *task, struct rf_thread *thread)
     struct rf_buf               *body = &((struct rf_api_ask *)task)->body;
     const struct rf_server      *server = thread->server;
     const struct rf_node_config *start = &server->config;
-    const struct rf_node_config *live =
-        server->watched.config == NULL ? start : server->watched.config;
-    int64_t level = rf_log_level();
-    int64_t threads = server->n_shards;
-    int64_t partitions = rf_db_n_partitions(server->db);
+    const struct rf_node_config *live = rf_server_config(server);
+    int64_t                      level = rf_log_level();
+    int64_t                      threads = server->n_shards;
+    int64_t                      partitions = rf_db_n_partitions(server->db);
     rf_assert(thread->number == server->n_shards); /* `watched` belongs to the control thread */
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "file", server->config_path);

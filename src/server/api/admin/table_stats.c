@@ -9,6 +9,7 @@
 #include "server/api/admin/engines.h"
 #include "server/host/large_groups.h"
 #include "server/http/access.h"
+#include "server/http/audit_lines.h"
 
 #define HOTTEST 5u
 
@@ -152,6 +153,16 @@ void rf_table_stats_answer(struct rf_exchange *exchange, const struct rf_server_
                              .table = table->policy.id,
                              .groups = table->policy.groups,
                              .role = *exchange->role};
+    char            detail[256];
+    if (rf_access_item(exchange->role, RF_MAY_READ, table->config.table, rf_slice(NULL, 0),
+                       detail) == RF_OK) {
+        enum rf_rc rc = rf_audit_table(exchange, RF_AUDIT_STATS, table->config.table,
+                                       detail); /* it sees the hottest keys */
+        if (rc != RF_OK) {
+            rf_exchange_problem(exchange, rc, rc == RF_AUDIT_BEHIND ? detail : NULL, NULL);
+            return;
+        }
+    }
     memcpy(first.name, table->config.table, sizeof(first.name));
     snprintf(first.storage, sizeof(first.storage), "%s", rf_storage_name(&table->config));
     ask_next_store(&first.task, &exchange->host->base);

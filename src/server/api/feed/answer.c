@@ -3,6 +3,7 @@
 #include "server/api/feed/feed_private.h"
 #include "server/api/table_lookup.h"
 #include "server/http/admit.h"
+#include "server/http/audit_lines.h"
 #include "server/http/quota.h"
 
 struct rf_buf *rf_feed_new_line(struct rf_feed *feed)
@@ -44,6 +45,7 @@ void rf_feed_answer(struct rf_feed *feed)
                             NULL);
         return;
     }
+    rf_audit_set_count(feed->exchange, feed->n_items);
     put_answer(&body, feed);
     if (body.failed) {
         rf_exchange_problem(feed->exchange, RF_NO_MEMORY, NULL, NULL);

@@ -47,6 +47,7 @@ struct rf_feed {
     enum rf_rc    rc; /* not RF_OK: a problem, with this detail */
     char          detail[256];
     struct rf_buf lines;
+    uint32_t      n_items; /* among the lines of a round */
     uint64_t      counted; /* admit.h */
     /* What is under way. */
     struct rf_feed_round round;

@@ -79,6 +79,7 @@ static void on_item(struct rf_item_op *op, const struct rf_reply *reply)
                             ? RF_TOO_LARGE
                             : add_line(feed, op, reply);
         round->n_done = rc == RF_OK ? round->n_done : index;
+        feed->n_items += rc == RF_OK;
         if (rc != RF_OK && index == 0) {
             struct rf_slice key = op->client.row.key;
             feed->rc = rc;

@@ -6,7 +6,7 @@
 #include "server/api/feed/values.h"
 #include "server/api/query.h"
 #include "server/api/table_lookup.h"
-#include "server/http/access.h"
+#include "server/http/audit_lines.h"
 #include "server/http/connection.h"
 #include "server/http/relay.h"
 
@@ -124,12 +124,14 @@ static bool take_headers(struct rf_feed *feed, struct rf_item_request *item)
     return rc == RF_OK || refuse(item, rc, why);
 }
 
-static const struct rf_table *take_table(struct rf_exchange *exchange, struct rf_item_request *item)
+static const struct rf_table *take_table(const struct rf_feed *feed, struct rf_item_request *item)
 {
+    struct rf_exchange *exchange = feed->exchange;
     rf_item_take(item, RF_FIELD_TABLE, exchange->captured[0]);
     item->rc = item->errors.size != 0 ? RF_TABLE_NOT_FOUND
-                                      : rf_access_item(exchange->role, RF_MAY_READ, item->table,
-                                                       rf_slice(NULL, 0), item->detail);
+                                      : rf_audit_access(exchange, RF_AUDIT_CHANGES, item->table,
+                                                        rf_slice(NULL, 0), NULL, item->detail);
+    rf_audit_field(exchange, "prefix", rf_list_key(&feed->prefix));
     const struct rf_table *table = item->rc == RF_OK ? rf_api_table(exchange->host, item) : NULL;
     if (table != NULL) {
         item->rc = table->restoring                 ? RF_TABLE_RESTORING
@@ -154,5 +156,5 @@ const struct rf_table *rf_feed_take_request(struct rf_feed *feed, struct rf_item
     feed->ends_us =
         rf_api_wait_ends_us(exchange, item->wait_ms < most_ms ? item->wait_ms : most_ms);
     feed->role = *exchange->role;
-    return is_valid ? take_table(exchange, item) : NULL;
+    return is_valid ? take_table(feed, item) : NULL;
 }

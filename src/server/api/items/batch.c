@@ -9,6 +9,7 @@
 #include "server/api/items/batch_request.h"
 #include "server/api/items/items.h"
 #include "server/http/admit.h"
+#include "server/http/audit_lines.h"
 #include "server/http/connection.h"
 #include "server/http/quota.h"
 #include "server/http/relay.h"
@@ -64,6 +65,7 @@ static void finish(struct rf_exchange *exchange)
 static void put_result(struct rf_item_op *op, uint16_t status, struct rf_slice body)
 {
     struct rf_buf *results = &op->exchange->batch.results;
+    rf_audit_set_status(op->exchange, op->audit_note, status);
     op->result_at = results->size;
     rf_buf_append_str(results, "{\"status\":");
     rf_buf_append_u64(results, status);

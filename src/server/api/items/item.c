@@ -15,6 +15,7 @@
 #include "server/api/table_lookup.h"
 #include "server/host/releases.h"
 #include "server/http/access.h"
+#include "server/http/audit_lines.h"
 #include "server/http/quota.h"
 #include "server/http/relay.h"
 
@@ -104,15 +105,17 @@ static void check_siblings(const struct rf_exchange *exchange, const struct rf_t
     }
 }
 
-static bool check_item(struct rf_exchange *exchange, struct rf_item_request *item,
+static bool check_item(struct rf_item_op *op, struct rf_item_request *item,
                        const struct rf_table **ret_table)
 {
-    static const enum rf_may may[] = {[RF_CLIENT_GET] = RF_MAY_READ,
-                                      [RF_CLIENT_PUT] = RF_MAY_WRITE,
-                                      [RF_CLIENT_DELETE] = RF_MAY_DELETE};
+    static const enum rf_audit_op verbs[] = {[RF_CLIENT_GET] = RF_AUDIT_GET,
+                                             [RF_CLIENT_PUT] = RF_AUDIT_PUT,
+                                             [RF_CLIENT_DELETE] = RF_AUDIT_DELETE};
+    struct rf_exchange           *exchange = op->exchange;
     if (item->rc == RF_OK) {
-        item->rc = rf_access_item(exchange->role, may[item->kind], rf_item_table(item),
-                                  rf_buf_slice(&item->key), item->detail);
+        item->rc = rf_audit_access(exchange, item->update ? RF_AUDIT_UPDATE : verbs[item->kind],
+                                   rf_item_table(item), rf_buf_slice(&item->key), &op->audit_note,
+                                   item->detail);
     }
     if (item->rc != RF_OK) {
         return false;
@@ -298,6 +301,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
         .siblings = table->keeps_siblings,
         .weak = item->quorum != 0 && item->quorum < quorum,
         .raw = extras->raw,
+        .audit_note = op->audit_note,
         .client = {.kind = item->kind,
                    .strong = strong,
                    .explain = item->explain,
@@ -387,7 +391,7 @@ static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
     const struct rf_table *table = NULL;
     struct rf_row          row = {0};
     op->exchange = exchange;
-    if (!check_item(exchange, item, &table) ||
+    if (!check_item(op, item, &table) ||
         (extras->retry.stamp_us != 0 && !check_stamp(exchange, item)) ||
         !check_condition(table, item, exchange->precondition) ||
         (extras->retry.key.data != NULL && !check_key(exchange, item)) || !make_row(item, &row) ||

@@ -14,8 +14,8 @@
 #include "server/api/items/list_place.h"
 #include "server/api/table_lookup.h"
 #include "server/host/watches.h"
-#include "server/http/access.h"
 #include "server/http/admit.h"
+#include "server/http/audit_lines.h"
 #include "server/http/connection.h"
 #include "server/http/quota.h"
 #include "server/http/relay.h"
@@ -224,6 +224,7 @@ struct outcome {
     struct rf_buf          body;
     char                   tag[17];
     uint64_t               expiry_ms;
+    uint32_t               n_items;
 };
 
 static bool is_outside(const struct rf_role *role, struct rf_slice prefix)
@@ -291,6 +292,7 @@ static void answer(struct rf_item_op *op, const struct outcome *outcome)
         rf_pager_problem(op->exchange, outcome->rc);
     } else {
         rf_api_offer_time(op->exchange, op->client.table);
+        rf_audit_set_count(op->exchange, outcome->n_items);
         rf_exchange_answer(op->exchange, 200, list->lines ? RF_NDJSON : "application/json",
                            rf_buf_slice(&outcome->body), op->watch != NULL ? &etag : NULL);
     }
@@ -344,7 +346,7 @@ static void take_outcome(struct rf_item_op *op, const void *result)
 static void finish(struct rf_item_op *op, enum rf_rc rc, const struct rf_reply *failed)
 {
     const struct list *list = list_of(op);
-    struct outcome     outcome = {.rc = rc, .failed = failed};
+    struct outcome     outcome = {.rc = rc, .failed = failed, .n_items = list->n};
     if (rc == RF_OK && op->watch != NULL && list->too_many) {
         outcome.rc = RF_INVALID_VALUE;
         outcome.why = list->place.pager.at.step.order.ranged ? TOO_MANY
@@ -423,8 +425,11 @@ static enum rf_rc prepare(struct rf_exchange *exchange, struct rf_item_request *
     }
     rf_item_take(item, RF_FIELD_TABLE, exchange->captured[0]);
     if (item->errors.size == 0) {
-        item->rc = rf_access_item(exchange->role, RF_MAY_READ, item->table, rf_slice(NULL, 0),
-                                  item->detail);
+        item->rc = rf_audit_access(exchange, RF_AUDIT_LIST, item->table, rf_slice(NULL, 0), NULL,
+                                   item->detail);
+        rf_audit_field(exchange, "prefix", rf_list_key(&keys.prefix));
+        rf_audit_field(exchange, "start", rf_list_key(&keys.start));
+        rf_audit_field(exchange, "end", rf_list_key(&keys.end));
     }
     const struct rf_table *table =
         item->errors.size == 0 && item->rc == RF_OK ? rf_api_table(exchange->host, item) : NULL;

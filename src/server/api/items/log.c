@@ -13,7 +13,7 @@
 #include "server/api/pager.h"
 #include "server/api/query.h"
 #include "server/api/table_lookup.h"
-#include "server/http/access.h"
+#include "server/http/audit_lines.h"
 #include "server/http/relay.h"
 #include "storage/wal/change_reader.h"
 
@@ -36,6 +36,7 @@ struct rf_log_read {
     uint64_t              table, newer_than_ms;
     uint64_t              lateness_ms; /* no write arrives so long after its version */
     uint64_t              lost_ms;
+    uint64_t              n_keys; /* on the page */
     bool                  keeps_siblings;
     struct rf_change_read read;
 };
@@ -71,6 +72,7 @@ static bool add_record(void *argument, const struct rf_wal_record *record)
         return true;
     }
     rf_json_open(body, NULL, "{");
+    self->n_keys++;
     rf_json_key(body, row->key);
     if (has_order(self, row)) {
         rf_version_text(version, &row->version);
@@ -231,6 +233,7 @@ void rf_api_log_forget(struct rf_log_read *read)
 
 static void on_read(struct rf_log_read *self)
 {
+    rf_audit_set_count(self->ask.exchange, self->n_keys);
     rf_task_end(self->thread, &self->ask.wait.task);
 }
 
@@ -323,12 +326,12 @@ void rf_api_log(struct rf_exchange *exchange)
     }
     const char *why = take_query(exchange, self, member);
     rf_item_take(&item, RF_FIELD_TABLE, exchange->captured[0]);
-    enum rf_rc rc = why != NULL ? RF_BAD_QUERY
-                    : item.errors.size != 0
-                        ? RF_TABLE_NOT_FOUND
-                        : rf_access_item(exchange->role, RF_MAY_READ, item.table, rf_slice(NULL, 0),
-                                         item.detail);
-    bool       is_own =
+    enum rf_rc rc = why != NULL             ? RF_BAD_QUERY
+                    : item.errors.size != 0 ? RF_TABLE_NOT_FOUND
+                                            : rf_audit_access(exchange, RF_AUDIT_LOG, item.table,
+                                                              rf_slice(NULL, 0), NULL, item.detail);
+    rf_audit_field(exchange, "prefix", rf_list_key(&self->prefix));
+    bool is_own =
         member[0] == 0 || strcmp(member, exchange->host->base.server->config.node.name) == 0;
     if (rc == RF_OK) {
         rc = is_own ? take_table(exchange, &item, self) : relay(exchange, member, item.detail);

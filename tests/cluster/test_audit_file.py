@@ -1,0 +1,151 @@
+"""The file of the audit log: its settings, and disks that are full or hang. src/server/http/README.md numbers the rules."""
+import contextlib
+import os
+import subprocess
+
+import pytest
+from harness import audit
+from harness.cluster import Cluster, until
+from harness.edge import one_node, start_fails
+from harness.preload import preloaded
+from harness.tables import make_table
+
+SINGLE = "replication: {n: 1}"
+LONG = "k" * 2000
+# Writes to a file with O_APPEND, other than the ordinary log, wait while the gate exists.
+HANGING = """#define _GNU_SOURCE
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+ssize_t write(int fd, const void *bytes, size_t size)
+{
+    while (fd > 2 && (fcntl(fd, F_GETFL) & O_APPEND) != 0 && access(getenv("RINGFORT_GATE"), F_OK) == 0)
+        usleep(10000);
+    return syscall(SYS_write, fd, bytes, size);
+}
+"""
+
+
+def on_socket(node, *words):
+    return node.cluster.cli(*words, "--url", f"unix:{node.dir}/data/admin.sock", check=False)
+
+
+def problems(node):
+    return [problem["code"] for problem in node.request("GET", "/admin/v1/health").json()["problems"]]
+
+
+def write_until_refused(node, per_batch):
+    """Returns the keys that were written."""
+    keys = []
+
+    def is_refused():
+        batch = [f"{len(keys) + i}{LONG}" for i in range(per_batch)]
+        results = node.request("POST", "/api/v1/batch", json={"table": "cards", "operations": [{"op": "put", "key": key, "value": ""} for key in batch]}).json()["results"]
+        keys.extend(key for key, result in zip(batch, results, strict=True) if result["status"] == 201)
+        return results[-1]["body"].get("code") == "RF-AUDIT-BEHIND"
+    until(is_refused, "the table is closed")
+    return keys
+
+
+def assert_only_audited_tables_are_closed(node, cause):
+    """T2 and T3."""
+    answer = node.put("refused", "", table="cards")
+    assert (answer.status_code, answer.json()["code"], answer.json()["write_outcome"]) == (503, "RF-AUDIT-BEHIND", "not_applied") and cause in answer.json()["detail"]
+    assert node.get("k", table="cards").status_code == node.request("GET", "/api/v1/tables/cards/items").status_code == 503
+    assert node.request("POST", "/admin/v1/flush").status_code == 503
+    assert node.put("other", "").ok and node.get("other").ok
+    until(lambda: "audit_behind" in problems(node), "health says why")
+    assert on_socket(node, "put", "--table", "cards", "by-root", "1").returncode == on_socket(node, "flush").returncode == 0
+    node.wait_log('op=put table=cards key="by-root" status=201')
+
+
+def written(lines):
+    return [line["key"] for line in lines if line["op"] == "put"]
+
+
+@contextlib.contextmanager
+def small_disk(folder):
+    """Yields a function that fills it, and one that makes room."""
+    if os.geteuid() != 0 or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], check=False).returncode != 0:
+        pytest.skip("needs root to mount a small disk")
+    try:
+        yield lambda: (folder / "ballast").write_bytes(bytes(os.statvfs(folder).f_bavail * os.statvfs(folder).f_bsize - 8192)), (folder / "ballast").unlink
+    finally:
+        subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+def test_a_full_disk(tmp_path):
+    """T2 and T7: no line is missing or cut, also if the node is stopped before there is room."""
+    file = tmp_path / "audit.log"
+    with small_disk(tmp_path) as (fill, make_room), one_node({**audit.SETTINGS, "audit.file": file, "node.threads": 1}) as cluster:
+        (node,) = cluster.nodes
+        make_table(cluster, "cards", SINGLE)
+        fill()
+        keys = write_until_refused(node, 1)
+        assert_only_audited_tables_are_closed(node, "no space left")
+        assert file.read_bytes().endswith(b"\n") and len(written(audit.read(file))) < len(keys)
+        make_room()
+        until(lambda: written(audit.read(file)) == keys and problems(node) == [], "the lines have come")
+        assert node.get("refused", table="cards").status_code == 404
+        fill()
+        keys += write_until_refused(node, 1)
+        node.stop()
+        make_room()
+        node.start()
+        lines = audit.read(file)
+        assert written(lines) == keys and "stop" in [line["op"] for line in lines] and not (node.dir / "data/audit-unwritten.log").exists()
+        audit.assert_no_gaps(lines)
+
+
+def test_a_disk_that_hangs(tmp_path):
+    """T2 and T5."""
+    gate = tmp_path / "gate"
+    with preloaded(tmp_path, HANGING, RINGFORT_GATE=gate), one_node({**audit.SETTINGS, "node.threads": 1}) as cluster:
+        (node,) = cluster.nodes
+        make_table(cluster, "cards", SINGLE)
+        gate.touch()
+        try:
+            keys = write_until_refused(node, 200)
+            assert_only_audited_tables_are_closed(node, "too slow")
+        finally:
+            gate.unlink()
+        until(lambda: written(audit.read(node.dir / "audit.log")) == keys and node.get("k", table="cards").status_code == 404, "the lines have come")
+        assert 4 << 20 < (node.dir / "audit.log").stat().st_size < 5 << 20
+
+
+def test_settings():
+    """T1, T7 and T9."""
+    with Cluster(2) as cluster:
+        node, other = cluster.nodes
+        file, config = node.dir / "audit.log", node.dir / "ringfort.yaml"
+        assert "audit" not in cluster.ask(other, "status")
+
+        def reload(settings, code=0):
+            node.configure(settings)
+            return cluster.ask(node, "config", "reload", code=code)
+
+        def own_lines():
+            return [(line["op"], line.get("read")) for line in audit.read(file) if line["line"].startswith("0-") and "request" not in line]
+        assert "audit.file is missing" in reload({"audit.read": "[default]"}, code=2)
+        assert "names of tables" in reload({"audit.file": "audit.log", "audit.read": '["a*b"]'}, code=2)
+        reload({"audit.read": "[default]"})
+        until(lambda: "audit log: on at n1; off at n2  !" in cluster.ask(other, "status"), "status shows the way around")
+        assert "none/audit.log" in reload({"audit.file": "none/audit.log"}, code=2)
+        assert "audit.file" in cluster.cli("config", "check", config, check=False).stderr
+        request, headers = audit.traced()
+        node.request("GET", "/api/v1/item?key=k", headers=headers)
+        assert audit.lines_of(node, request)[0]["op"] == "get"
+        node.stop()
+        code, said = start_fails(config)
+        assert code == 2 and "audit.file" in said and "no such file or directory" in said
+        with file.open("a") as cut:
+            cut.write("time=cut")
+        node.configure({"audit.file": "audit.log"})
+        node.start()
+        reload({"audit.read": '["*"]'})
+        reload({"audit.file": '""', "audit.read": "[]"})
+        until(lambda: "time=cut\n" in file.read_text() and file.read_text().count("op=stop") == 4, "it is off")
+        file.write_text(file.read_text().replace("time=cut\n", ""))
+        assert own_lines() == [("start", "default"), ("stop", None), ("start", "default"), ("reload", "*"), ("stop", None)]
+        audit.assert_no_gaps(audit.read(file))
