@@ -415,23 +415,6 @@ static void do_effect(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
 
 /* ---- Steps -------------------------------------------------------------------------------- */
 
-/* Events get the time at which the machine runs, as a process that stood still reads its sockets late. The first requests of a
- * link may come together after a pause, and only the last one shows the age of the others: so there are two passes. */
-static void set_times(struct rf_sim *sim, const struct rf_sim_node *node,
-                      struct rf_event_queue *queue, struct rf_time now)
-{
-    for (uint32_t i = 0; i + 1 < 2 * queue->n; i++) {
-        struct rf_event   *event = &queue->list[i < queue->n ? i : i - queue->n];
-        struct rf_message *message = &event->as.message;
-        event->now = now;
-        if (event->kind == RF_EV_MESSAGE && message->budget_ms != 0) {
-            uint32_t from = rf_sim_index_of(message->from);
-            message->waited_ms =
-                rf_lag_note(&sim->lags[from * sim->n_nodes + node->index], now, message->sent_ms);
-        }
-    }
-}
-
 /* How long the fastest request of the link was under way: nodes take that for the difference of their clocks (core/lag.h). */
 static uint32_t hidden_ms(const struct rf_sim *sim, const struct rf_sim_node *from,
                           const struct rf_sim_node *to)
@@ -441,20 +424,36 @@ static uint32_t hidden_ms(const struct rf_sim *sim, const struct rf_sim_node *fr
     return sim->lags[from->index * sim->n_nodes + to->index].fastest_ms - clocks_ms;
 }
 
-/* How many of these events are requests of which the requester gave up more than LATE_MS ago? Known without error,
- * since the simulator has one time for all. */
-static uint32_t count_late(const struct rf_sim *sim, const struct rf_sim_node *node,
-                           const struct rf_event *events, uint32_t n)
+/* Events get the time at which the machine runs, as a process that stood still reads its sockets late. The true age of a request is
+ * known here, since the simulator has one time for all. */
+static void set_times(struct rf_sim *sim, const struct rf_sim_node *node,
+                      struct rf_event_queue *queue, struct rf_time now)
+{
+    for (uint32_t i = 0; i < queue->n; i++) {
+        struct rf_event   *event = &queue->list[i];
+        struct rf_message *message = &event->as.message;
+        event->now = now;
+        if (event->kind == RF_EV_MESSAGE && message->budget_ms != 0) {
+            const struct rf_sim_node *from = &sim->nodes[rf_sim_index_of(message->from)];
+            uint32_t age_ms = (uint32_t)((from->mono_us + sim->now_us) / 1000) - message->sent_ms;
+            message->waited_ms = rf_lag_note(&sim->lags[from->index * sim->n_nodes + node->index],
+                                             now, message->sent_ms);
+            if (age_ms > message->waited_ms + hidden_ms(sim, from, node) + LATE_MS) {
+                rf_sim_violation(sim, "node %u takes a request for younger than it is",
+                                 node->index);
+            }
+        }
+    }
+}
+
+/* How many of these events are requests whose requester has given up? */
+static uint32_t count_late(const struct rf_event *events, uint32_t n)
 {
     uint32_t n_late = 0;
     for (uint32_t i = 0; i < n; i++) {
         const struct rf_message *message = &events[i].as.message;
-        if (events[i].kind == RF_EV_MESSAGE && message->budget_ms != 0) {
-            const struct rf_sim_node *from = &sim->nodes[rf_sim_index_of(message->from)];
-            uint32_t                  now_ms = (uint32_t)((from->mono_us + sim->now_us) / 1000);
-            n_late += now_ms - message->sent_ms >
-                      message->budget_ms + hidden_ms(sim, from, node) + LATE_MS;
-        }
+        n_late += events[i].kind == RF_EV_MESSAGE && message->budget_ms != 0 &&
+                  message->waited_ms > message->budget_ms + LATE_MS;
     }
     return n_late;
 }
@@ -475,7 +474,7 @@ static enum rf_rc step(struct rf_sim *sim, struct rf_sim_node *node, uint32_t ma
         uint64_t late = rf_shard_stats(node->shards[machine]).late_requests;
         rc = rf_shard_step(node->shards[machine], queue->list, queue->n, effects).rc;
         late = rf_shard_stats(node->shards[machine]).late_requests - late;
-        if (late < count_late(sim, node, queue->list, effects->consumed)) {
+        if (late < count_late(queue->list, effects->consumed)) {
             rf_sim_violation(sim, "node %u serves a request that nobody waits for", node->index);
         }
         if (sim->checking) {
