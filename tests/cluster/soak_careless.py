@@ -29,7 +29,7 @@ def main(count, first=None, at_once=None):
     first = random.randrange(10**9) if first is None else first
     failed = []
     print(f"{count} sequences from seed {first}", flush=True)
-    with ProcessPoolExecutor(at_once or 4 * os.cpu_count()) as pool:
+    with ProcessPoolExecutor(at_once or 2 * os.cpu_count()) as pool:
         for future in as_completed([pool.submit(run, seed) for seed in range(first, first + count)]):
             seed, remedies, failure = future.result()
             print(f"seed {seed}: " + (f"ok, {remedies} remedies" if failure is None else f"FAILED\n{failure}"), flush=True)
