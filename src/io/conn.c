@@ -751,13 +751,25 @@ void rf_conn_hand_over(struct rf_conn *conn, const struct rf_conn_callbacks *cal
     conn->user = user;
 }
 
-void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms)
+uint64_t rf_conn_round_trip_us(const struct rf_conn *conn)
+{
+    uv_os_fd_t      fd = -1;
+    struct tcp_info info = {0};
+    if (uv_fileno((const uv_handle_t *)&conn->tcp, &fd) == 0) {
+        (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
+    }
+    return info.tcpi_rtt;
+}
+
+/* For probes, Linux counts the timeout from the last packet that has come. Unless it includes the idle time, one lost probe ends the connection. */
+void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms, bool probes)
 {
     uv_os_fd_t fd = -1;
+    timeout_ms += probes ? KEEPALIVE_S * 1000 : 0;
     if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof(timeout_ms));
     }
-    (void)uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
+    (void)uv_tcp_keepalive(&conn->tcp, probes, KEEPALIVE_S);
 }
 
 static void on_dialed(void *user, int fd, const char *why)

@@ -74,10 +74,12 @@ void rf_conn_gather(struct rf_conn *conn);
  * closes too (or rf_conn_abort). A socket closed with unread bytes resets the connection, and the
  * other side may lose our last answer. */
 void rf_conn_linger(struct rf_conn *conn);
+/* The time of a round trip, as the kernel has measured it: without what either program has spent. 0: it is not known. */
+uint64_t rf_conn_round_trip_us(const struct rf_conn *conn);
 /* Bytes that the other side's kernel does not take for so long end the connection: a partition drops
- * packets without a word, and TCP alone would wait for a quarter of an hour. An idle connection is probed, so that
- * no firewall forgets it. */
-void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms);
+ * packets without a word, and TCP alone would wait for a quarter of an hour.
+ * @param probes it when it is idle, so that no firewall forgets it. One side does that for both, and waits half a minute longer */
+void rf_conn_give_up_after(struct rf_conn *conn, uint32_t timeout_ms, bool probes);
 /* Closes now and drops output that waits. */
 void rf_conn_abort(struct rf_conn *conn, const char *why);
 /* Sends the output that waits, then closes. on_close gets `why` (borrowed: a literal). */

@@ -1,11 +1,12 @@
 """Network partitions that drop packets silently: S146-S150, S106, S77, S160."""
+import re
 import time
 
 import pytest
 from harness.cluster import until
 from harness.faultlib import SECONDS, Client, ConditionalLoad, Load, check_history, replicas_equal, settled
-from harness.netlib import PartitionedCluster, alive_is, need_namespaces
-from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+from harness.netlib import PartitionedCluster, alive_is, inside, need_namespaces, run
+from harness.settings import PATIENT, SHORT_DEATH, SHORT_TIMEOUT
 
 pytestmark = pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)  # deaths and time-outs are part of the faults
 
@@ -104,3 +105,18 @@ def test_lossy_links(net, clients, kinds):
             turn += 1
         load.progress(30, kinds=kinds)
     finish(net, load)
+
+
+@pytest.mark.slow
+@pytest.mark.settings(PATIENT)
+def test_an_idle_link_outlasts_a_lost_probe(net):
+    """The links on which the nodes have asked their seeds are idle. After half a minute the kernel probes them."""
+    def probe_is_near():
+        return re.search(r"timer:\(keepalive,(\d+ms|[12](\.\d+)?(ms|sec)),", run(*inside(net.namespace(0), "ss", "-tno")).stdout)
+
+    until(probe_is_near, "a link is about to be probed")
+    net.lose(100)
+    time.sleep(6)
+    net.heal()
+    settled(net)
+    assert not [line for node in net.nodes for line in node.log().splitlines() if "peer_link_down" in line]

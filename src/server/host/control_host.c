@@ -20,12 +20,10 @@
 #include "server/host/rates.h"
 #include "server/host/releases.h"
 #include "server/host/reload.h"
+#include "server/host/stop.h"
 #include "storage/file/whole_file.h"
 
 #define EFFECTS_MAX 512u
-#define DRAIN_MAX_US 10000000u /* a stop waits so long for requests under way */
-
-static void on_stop_timer(uv_timer_t *timer);
 
 /* ---- Effects ------------------------------------------------------------------------------ */
 
@@ -49,9 +47,11 @@ static const char *keep_address(struct rf_control_host *host, const char *addres
 }
 
 /* An operator waits for changes of the map and of plugins, and clients for their share of a rate. */
-static bool is_routine(enum rf_message_kind kind)
+static enum rf_dial_lane lane_of(enum rf_message_kind kind)
 {
-    return kind != RF_MSG_MAP && kind != RF_MSG_RELOAD && kind != RF_MSG_RATE;
+    return kind == RF_MSG_MAP || kind == RF_MSG_RELOAD || kind == RF_MSG_RATE ? RF_DIAL_URGENT
+           : kind == RF_MSG_PROBE                                             ? RF_DIAL_DOUBTFUL
+                                                                              : RF_DIAL_ROUTINE;
 }
 
 static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_kind kind,
@@ -65,7 +65,7 @@ static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_k
                       .link = effect->as.message.link,
                       .blob = blob,
                       .text = effect->text,
-                      .is_routine = is_routine(effect->as.message.kind)},
+                      .lane = lane_of(effect->as.message.kind)},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);
@@ -299,17 +299,6 @@ static void note_clock(struct rf_server *server, const struct rf_clock_verdict *
     }
 }
 
-static void begin_stop(struct rf_control_host *host, uint64_t delay_us)
-{
-    rf_assert(!host->stopping);
-    host->stopping = true;
-    host->drain_at_us = rf_clock_now().mono_us + delay_us;
-    atomic_store(&host->base.server->draining, true);
-    rf_topology_watch(host); /* ends what waits for the members */
-    rf_plugin_reload_tick(host);
-    uv_timer_start(&host->stop_timer, on_stop_timer, 0, 10);
-}
-
 static void log_twin(struct rf_control_host *host, const struct rf_effect *effect)
 {
     if (effect->kind == RF_FX_TWIN) {
@@ -328,7 +317,7 @@ static void log_twin(struct rf_control_host *host, const struct rf_effect *effec
         effect->text);
     host->base.server->end = RF_END_REFUSED;
     if (!host->stopping) {
-        begin_stop(host, 0);
+        rf_stop_begin(host, 0);
     }
 }
 
@@ -351,7 +340,7 @@ static void raise_generation(struct rf_control_host *host, uint64_t generation)
             : "Its identity file cannot be written, so it ends; check the disk");
     server->end = rf_ok(raised) ? RF_END_AGAIN : RF_END_REFUSED;
     if (!host->stopping) {
-        begin_stop(host, 0);
+        rf_stop_begin(host, 0);
     } else if (rf_ok(raised)) {
         server->end = RF_END_STOPPED; /* a signal has asked for a stop meanwhile */
     }
@@ -499,7 +488,7 @@ static void watch_partitions(struct rf_control_host *host)
             rf_rc_text(written.rc));
     }
     server->end = rf_ok(written) ? RF_END_AGAIN : RF_END_REFUSED;
-    begin_stop(host, 0);
+    rf_stop_begin(host, 0);
 }
 
 static void log_forgotten(struct rf_control_host *host)
@@ -584,22 +573,6 @@ static void keep_cluster(struct rf_control_host *host)
     }
 }
 
-/* A task without data for each shard. False: there was not enough memory for all. */
-static bool run_on_shards(struct rf_control_host *host,
-                          bool (*run)(struct rf_task *task, struct rf_thread *thread))
-{
-    bool all = true;
-    for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
-        struct rf_task *task = RF_NEW(struct rf_task);
-        all = all && task != NULL;
-        if (task != NULL) {
-            task->run = run;
-            rf_task_send(&host->base, s, task);
-        }
-    }
-    return all;
-}
-
 static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
 {
     struct rf_control_host *host = (struct rf_control_host *)thread;
@@ -647,20 +620,6 @@ void rf_control_host_publish(struct rf_control_host *host)
     on_timer(&host->base); /* the machine takes the view */
 }
 
-static bool drain_shard(struct rf_task *task, struct rf_thread *thread)
-{
-    (void)task;
-    rf_shard_host_drain(rf_shard_host_of(thread));
-    return true;
-}
-
-static bool stop_shard(struct rf_task *task, struct rf_thread *thread)
-{
-    (void)task;
-    uv_stop(&thread->loop.uv);
-    return true;
-}
-
 bool rf_control_host_accept_clock(struct rf_task *task, struct rf_thread *thread)
 {
     struct rf_control_host *host = (struct rf_control_host *)thread;
@@ -670,32 +629,6 @@ bool rf_control_host_accept_clock(struct rf_task *task, struct rf_thread *thread
            "text=\"an operator says that this node's clock is right\"");
     rf_control_host_event(host, &event);
     return true;
-}
-
-/* Called when limits.drain_delay is over: load balancers have seen that the node is not ready. */
-static void stop_accepting(struct rf_control_host *host)
-{
-    rf_assert(host->stopping && !host->accepting_over);
-    host->accepting_over = true;
-    host->stop_at_us = rf_clock_now().mono_us + DRAIN_MAX_US;
-    (void)run_on_shards(host, drain_shard);
-}
-
-/* The stop ends when no client is left, or after DRAIN_MAX_US. */
-static void on_stop_timer(uv_timer_t *timer)
-{
-    struct rf_control_host *host = timer->data;
-    struct rf_server       *server = host->base.server;
-    if (!host->accepting_over) {
-        if (rf_clock_now().mono_us >= host->drain_at_us) {
-            stop_accepting(host);
-        }
-        return;
-    }
-    bool over = atomic_load(&server->n_clients) == 0 || rf_clock_now().mono_us >= host->stop_at_us;
-    if (over && run_on_shards(host, stop_shard)) { /* no memory: once more in 10 ms */
-        uv_stop(&host->base.loop.uv);
-    }
 }
 
 static void on_reload(uv_timer_t *timer)
@@ -763,39 +696,6 @@ static void on_watch(uv_timer_t *timer)
     if (host->view != NULL) {
         rf_apply_rights(host);
     }
-}
-
-/* Is the process on its way out? One that stops in order to start again is not. */
-static bool is_ending(const struct rf_control_host *host)
-{
-    return host->stopping && host->base.server->end != RF_END_AGAIN;
-}
-
-static void stop_for_good(struct rf_control_host *host)
-{
-    host->base.server->end = RF_END_STOPPED;
-    if (!host->stopping) {
-        begin_stop(host, host->base.server->drain_delay_us);
-    }
-}
-
-void rf_control_host_drain(struct rf_control_host *host)
-{
-    if (!is_ending(host)) {
-        rf_log(RF_LOG_INFO, "stopping", "text=\"an operator has asked for it\"");
-        stop_for_good(host);
-    }
-}
-
-static void on_signal(uv_signal_t *handle, int number)
-{
-    struct rf_control_host *host = handle->data;
-    if (is_ending(host)) { /* a second signal: stop without waiting any longer */
-        host->drain_at_us = host->stop_at_us = 0;
-        return;
-    }
-    rf_log(RF_LOG_INFO, "stopping", "signal=%d", number);
-    stop_for_good(host);
 }
 
 /* ---- Life --------------------------------------------------------------------------------- */
@@ -915,12 +815,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
         snprintf(ret_why, 256, "the stored cluster state cannot be used: %s", rf_rc_text(made.rc));
         return made;
     }
-    uv_signal_init(&host->base.loop.uv, &host->sigterm);
-    uv_signal_init(&host->base.loop.uv, &host->sigint);
-    uv_timer_init(&host->base.loop.uv, &host->stop_timer);
-    host->sigterm.data = host;
-    host->sigint.data = host;
-    host->stop_timer.data = host;
+    rf_stop_open(host);
     uv_timer_init(&host->base.loop.uv, &host->watch_timer);
     host->watch_timer.data = host;
     uv_timer_start(&host->watch_timer, on_watch, RF_WATCH_MS, RF_WATCH_MS);
@@ -928,8 +823,6 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
     uv_timer_init(&host->base.loop.uv, &host->rates_timer);
     host->rates_timer.data = host;
     host->reload_timer.data = host;
-    uv_signal_start(&host->sigterm, on_signal, SIGTERM);
-    uv_signal_start(&host->sigint, on_signal, SIGINT);
     uv_signal_init(&host->base.loop.uv, &host->sighup);
     host->sighup.data = host;
     uv_signal_start(&host->sighup, on_hangup, SIGHUP);
@@ -946,12 +839,9 @@ void rf_control_host_run(struct rf_control_host *host)
 
 void rf_control_host_fini(struct rf_control_host *host)
 {
-    rf_assert(host->stopping && host->accepting_over);
     log_forgotten(host);
-    uv_close((uv_handle_t *)&host->sigterm, NULL);
-    uv_close((uv_handle_t *)&host->sigint, NULL);
+    rf_stop_close(host);
     uv_close((uv_handle_t *)&host->sighup, NULL);
-    uv_close((uv_handle_t *)&host->stop_timer, NULL);
     uv_close((uv_handle_t *)&host->watch_timer, NULL);
     uv_close((uv_handle_t *)&host->reload_timer, NULL);
     uv_close((uv_handle_t *)&host->rates_timer, NULL);

@@ -2,14 +2,19 @@
 
 #include <stddef.h>
 
-/* A peer that is silent costs no processor time. So the tight bound counts only young dials, and frozen peers cannot use it up. */
-static const struct {
-    uint32_t young_us, young_max, all_max;
-} bounds[RF_DIAL_LANES] = {
-    [RF_DIAL_URGENT] = {250000, 64, 1024},
-    [RF_DIAL_ROUTINE] = {1000000, 4, 16},
-    [RF_DIAL_DEAD] = {1000000, 4, 16},
-};
+/* A peer that is silent costs no processor time. So only young dials count, and frozen peers cannot use the places up. */
+#define URGENT_MAX 64u
+#define YOUNG_US 250000u
+/* Probes are repeated in each round of gossip. Once they have ended, the doubt is over. */
+#define DOUBT_US 2000000u
+
+#define ROUND_TRIPS 3u     /* of a dial: TCP, TLS and the hello */
+#define SILENT_US 1000000u /* a dial that takes longer no longer holds up its lane */
+#define PAUSE_MAX_US 8000000u
+
+/* A handshake takes long when either side lacks processor time, so a lane pauses for a multiple of the last one. */
+static const uint64_t pause_times[RF_DIAL_LANES] = {
+    [RF_DIAL_ROUTINE] = 64, [RF_DIAL_DOUBTFUL] = 512};
 
 void rf_dial_queue_remove(struct rf_dial_place *place)
 {
@@ -19,37 +24,70 @@ void rf_dial_queue_remove(struct rf_dial_place *place)
     }
 }
 
-void rf_dial_queue_add(struct rf_dial_queue *queue, struct rf_dial_place *place,
-                       enum rf_dial_lane lane)
+void rf_dial_queue_finish(struct rf_dial_queue *queue, struct rf_dial_place *place,
+                          uint64_t round_trip_us, uint64_t now_us)
 {
-    bool stays_urgent = place->is_listed && place->lane == RF_DIAL_URGENT;
+    if (place->is_listed) {
+        uint64_t took_us = now_us - place->since_us, network_us = ROUND_TRIPS * round_trip_us;
+        queue->work_us = took_us > network_us ? took_us - network_us : 0;
+    }
     rf_dial_queue_remove(place);
-    *place =
-        (struct rf_dial_place){.is_listed = true, .lane = stays_urgent ? RF_DIAL_URGENT : lane};
-    LIST_INSERT_HEAD(&queue->waiting[place->lane], place, in_list);
 }
 
-static bool has_room(const struct rf_dial_queue *queue, uint32_t lane, uint64_t now_us)
+void rf_dial_queue_add(struct rf_dial_queue *queue, struct rf_dial_place *place,
+                       enum rf_dial_lane lane, uint64_t now_us)
 {
-    uint32_t n_young = 0, n_all = 0;
-    for (const struct rf_dial_place *place = LIST_FIRST(&queue->under_way[lane]); place != NULL;
-         place = LIST_NEXT(place, in_list)) {
-        n_young += now_us - place->begun_us < bounds[lane].young_us;
-        if (n_young == bounds[lane].young_max || ++n_all == bounds[lane].all_max) {
-            return false;
-        }
+    if (place->is_listed && place->lane < lane) {
+        return;
     }
-    return true;
+    rf_dial_queue_remove(place);
+    *place = (struct rf_dial_place){.is_listed = true, .lane = lane, .since_us = now_us};
+    LIST_INSERT_HEAD(&queue->waiting[lane], place, in_list);
+}
+
+static uint64_t find_due_us(const struct rf_dial_queue *queue, uint32_t lane)
+{
+    const struct rf_dial_place *newest = LIST_FIRST(&queue->under_way[lane]);
+    if (lane == RF_DIAL_URGENT) {
+        for (uint32_t i = 1; newest != NULL && i < URGENT_MAX; i++) {
+            newest = LIST_NEXT(newest, in_list);
+        }
+        return newest == NULL ? 0 : newest->since_us + YOUNG_US;
+    }
+    uint64_t pause_us = pause_times[lane] * queue->work_us;
+    uint64_t paused_us = queue->last_us[lane] + (pause_us < PAUSE_MAX_US ? pause_us : PAUSE_MAX_US);
+    return newest != NULL && newest->since_us + SILENT_US > paused_us ? newest->since_us + SILENT_US
+                                                                      : paused_us;
+}
+
+static uint64_t wait_in(const struct rf_dial_queue *queue, uint32_t lane, uint64_t now_us)
+{
+    const struct rf_dial_place *first = LIST_FIRST(&queue->waiting[lane]);
+    if (first == NULL || (lane == RF_DIAL_DOUBTFUL && now_us - first->since_us > DOUBT_US)) {
+        return UINT64_MAX;
+    }
+    uint64_t due_us = find_due_us(queue, lane);
+    return due_us > now_us ? due_us - now_us : 0;
+}
+
+uint64_t rf_dial_queue_wait_us(const struct rf_dial_queue *queue, uint64_t now_us)
+{
+    uint64_t least_us = UINT64_MAX;
+    for (uint32_t lane = 0; lane < RF_DIAL_LANES; lane++) {
+        uint64_t wait_us = wait_in(queue, lane, now_us);
+        least_us = wait_us < least_us ? wait_us : least_us;
+    }
+    return least_us;
 }
 
 struct rf_dial_place *rf_dial_queue_next(struct rf_dial_queue *queue, uint64_t now_us)
 {
     for (uint32_t lane = 0; lane < RF_DIAL_LANES; lane++) {
-        struct rf_dial_place *place = LIST_FIRST(&queue->waiting[lane]);
-        if (place != NULL && has_room(queue, lane, now_us)) {
+        if (wait_in(queue, lane, now_us) == 0) {
+            struct rf_dial_place *place = LIST_FIRST(&queue->waiting[lane]);
             LIST_REMOVE(place, in_list);
             LIST_INSERT_HEAD(&queue->under_way[lane], place, in_list);
-            place->begun_us = now_us;
+            place->since_us = queue->last_us[lane] = now_us;
             return place;
         }
     }

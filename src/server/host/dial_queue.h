@@ -6,11 +6,11 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-/* Each lane has bounds of its own, so that no lane holds up another. */
+/* The most pressing one first. No lane holds up another. */
 enum rf_dial_lane {
-    RF_DIAL_URGENT,  /* somebody waits for the link */
-    RF_DIAL_ROUTINE, /* gossip, repair and streaming */
-    RF_DIAL_DEAD,    /* the same to a member that counts as dead, which may never answer */
+    RF_DIAL_URGENT,   /* somebody waits for the link */
+    RF_DIAL_ROUTINE,  /* gossip, repair and streaming */
+    RF_DIAL_DOUBTFUL, /* the member is being probed or counts as dead, so it may never answer */
     RF_DIAL_LANES,
 };
 
@@ -19,20 +19,27 @@ struct rf_dial_place {
     LIST_ENTRY(rf_dial_place) in_list;
     bool              is_listed;
     enum rf_dial_lane lane;
-    uint64_t          begun_us;
+    uint64_t          since_us; /* when it was last wanted, or has begun */
 };
 
 /* Zeroed, it is empty. The lists begin with their newest place. */
 struct rf_dial_queue {
     LIST_HEAD(rf_dial_list, rf_dial_place) waiting[RF_DIAL_LANES], under_way[RF_DIAL_LANES];
+    uint64_t last_us[RF_DIAL_LANES]; /* when the lane's last dial has begun */
+    uint64_t work_us; /* that the last handshake has taken, without its time on the network */
 };
 
-/* Lets a dial wait at the front of the lane, also one that waits already. An urgent one stays urgent. */
+/* Lets a dial wait at the front of the lane, also one that waits already. It never moves to a less pressing lane. */
 void rf_dial_queue_add(struct rf_dial_queue *queue, struct rf_dial_place *place,
-                       enum rf_dial_lane lane);
+                       enum rf_dial_lane lane, uint64_t now_us);
 /* Returns a dial that may begin, and counts it as under way. NULL: there is none. */
 struct rf_dial_place *rf_dial_queue_next(struct rf_dial_queue *queue, uint64_t now_us);
-/* The dial has ended, or is no longer wanted. Does nothing with one that is not listed. */
+/* After that has returned NULL: in how long to ask again. UINT64_MAX: no dial waits. */
+uint64_t rf_dial_queue_wait_us(const struct rf_dial_queue *queue, uint64_t now_us);
+/* The dial has failed, or is no longer wanted. These two do nothing with one that is not listed. */
 void rf_dial_queue_remove(struct rf_dial_place *place);
+/* The dial has succeeded. @param round_trip_us of its connection */
+void rf_dial_queue_finish(struct rf_dial_queue *queue, struct rf_dial_place *place,
+                          uint64_t round_trip_us, uint64_t now_us);
 
 #endif

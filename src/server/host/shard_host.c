@@ -515,7 +515,7 @@ static void send_frame(struct rf_shard_host *host, const struct rf_mail *mail)
     struct rf_slice frame = rf_slice(mail->as.frame.blob->data, mail->as.frame.blob->size);
     if (mail->kind == RF_MAIL_SEND) {
         rf_link_send_frame(host, mail->as.frame.node, frame, mail->as.frame.is_optional,
-                           mail->as.frame.is_routine);
+                           mail->as.frame.lane);
     } else if (mail->kind == RF_MAIL_SEND_ADDR) {
         rf_link_send_addr(host, mail->as.frame.node, mail->as.frame.text, frame);
     } else {

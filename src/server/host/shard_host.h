@@ -36,7 +36,7 @@ struct rf_shard_host_stats {
     uint64_t              published_us; /* when this copy was made, by the monotonic clock */
 };
 
-/* Written by peer_link.c only. */
+/* Written by peer_link.c and peer_conn.c only. */
 struct rf_links {
     struct rf_listener    listener;
     SSL_CTX              *server_tls, *client_tls;
@@ -45,8 +45,9 @@ struct rf_links {
     uint32_t              n_links;     /* slots in use up to here */
     struct rf_link       *dialed[256]; /* links dialed by node id: buckets of a hash table */
     struct rf_dial_queue  dials;
-    const struct rf_view *greeted; /* the view whose members were dialed last */
-    struct rf_rng         rng;     /* for pauses before further dials */
+    uv_timer_t            dial_timer; /* for those that wait */
+    const struct rf_view *greeted;    /* the view whose members were dialed last */
+    struct rf_rng         rng;        /* for pauses before further dials */
 };
 
 struct rf_shard_host {
@@ -121,7 +122,7 @@ void rf_shard_host_catch_up(struct rf_shard_host *host);
 enum rf_rc rf_shard_host_messages(struct rf_shard_host *host, struct rf_message *message,
                                   struct rf_blob *frame);
 
-/* --- peer_link.c */
+/* --- peer_link.c, peer_conn.c */
 RF_CHECKED struct rf_result rf_links_init(struct rf_shard_host *host, char ret_why[256]);
 /* Closes links that have sent no hello in time, that use the node id of another member, or whose certificate has expired or
  * is revoked. Called about once a second, after a new view, and after a reload. */
@@ -136,7 +137,7 @@ void rf_links_close(struct rf_shard_host *host);
 void rf_links_fini(struct rf_shard_host *host);
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);
 void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame,
-                        bool is_optional, bool is_routine);
+                        bool is_optional, enum rf_dial_lane lane);
 /* @param node the member that had this address; 0: it is that of a seed */
 void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *address,
                        struct rf_slice frame);

@@ -10,6 +10,7 @@
 #include "io/bell.h"
 #include "io/conn.h"
 #include "io/mailbox.h"
+#include "server/host/dial_queue.h"
 
 #define RF_MAILBOX_SIZE 4096u /* messages that all shards together can put into a thread's boxes */
 #define RF_OVERFLOW_MAX (UINT64_C(64) << 20) /* bytes of mail that wait beside a thread's boxes */
@@ -62,13 +63,13 @@ struct rf_mail {
         struct rf_store_op   store;
         struct rf_store_done stored;
         struct {
-            uint64_t        node;        /* SEND: receiver; FRAME: sender */
-            uint64_t        name;        /* FRAME: hash of the name in the sender's certificate */
-            uint64_t        link;        /* ANSWER, FRAME */
-            struct rf_blob *blob;        /* the encoded frame; one reference */
-            const char     *text;        /* SEND_ADDR: the address; lives as long as the process */
-            bool            is_optional; /* SEND: as in struct rf_message */
-            bool is_routine; /* SEND: nobody waits for it, so a new link for it can wait */
+            uint64_t          node; /* SEND: receiver; FRAME: sender */
+            uint64_t          name; /* FRAME: hash of the name in the sender's certificate */
+            uint64_t          link; /* ANSWER, FRAME */
+            struct rf_blob   *blob; /* the encoded frame; one reference */
+            const char       *text; /* SEND_ADDR: the address; lives as long as the process */
+            bool              is_optional; /* SEND: as in struct rf_message */
+            enum rf_dial_lane lane;        /* SEND: of the dial, if it needs a new link */
         } frame;
     } as;
 };

@@ -19,49 +19,67 @@ static void want_all(struct rf_dial_queue *queue, struct rf_dial_place places[WA
                      enum rf_dial_lane lane)
 {
     for (uint32_t i = 0; i < WANTED; i++) {
-        rf_dial_queue_add(queue, &places[i], lane);
+        rf_dial_queue_add(queue, &places[i], lane, 0);
     }
 }
 
 /* The next one is the dial that was wanted last. */
-static void an_end_makes_room(void **state)
+static void the_pause_follows_the_last_handshake(void **state)
 {
     struct rf_dial_queue queue = {0};
     struct rf_dial_place places[WANTED] = {0};
     (void)state;
+    assert_int_equal(UINT64_MAX, rf_dial_queue_wait_us(&queue, 0));
     want_all(&queue, places, RF_DIAL_ROUTINE);
-    assert_int_equal(4, count_begun(&queue, 0));
-    rf_dial_queue_add(&queue, &places[7], RF_DIAL_ROUTINE);
-    assert_null(rf_dial_queue_next(&queue, 0));
-    rf_dial_queue_remove(&places[WANTED - 1]);
-    assert_ptr_equal(&places[7], rf_dial_queue_next(&queue, 0));
-    assert_null(rf_dial_queue_next(&queue, 0));
+    assert_int_equal(1, count_begun(&queue, 0));
+    rf_dial_queue_add(&queue, &places[7], RF_DIAL_ROUTINE, 0);
+    rf_dial_queue_finish(&queue, &places[WANTED - 1], 100000, 310000); /* far away, and quick */
+    assert_null(rf_dial_queue_next(&queue, 310000));
+    assert_int_equal(330000, rf_dial_queue_wait_us(&queue, 310000));
+    assert_ptr_equal(&places[7], rf_dial_queue_next(&queue, 640000));
+    rf_dial_queue_finish(&queue, &places[7], 0, 640000 + SECOND_US); /* near, and busy */
+    assert_int_equal(7 * SECOND_US, rf_dial_queue_wait_us(&queue, 640000 + SECOND_US));
 }
 
-/* Peers that never answer fill their own lane, and no other. */
+/* Peers that never answer hold up their own lane for a bounded time, and no other. */
 static void silent_peers_hold_up_no_client(void **state)
 {
     struct rf_dial_queue queue = {0};
     struct rf_dial_place places[WANTED] = {0};
     uint64_t             now_us = 0;
     (void)state;
-    want_all(&queue, places, RF_DIAL_DEAD);
-    for (uint32_t second = 0; second < 6; second++, now_us += SECOND_US) {
-        assert_int_equal(second < 4 ? 4 : 0, count_begun(&queue, now_us));
+    want_all(&queue, places, RF_DIAL_ROUTINE);
+    for (; now_us < 6 * (uint64_t)SECOND_US; now_us += SECOND_US) {
+        assert_int_equal(1, count_begun(&queue, now_us));
     }
-    rf_dial_queue_add(&queue, &places[0], RF_DIAL_ROUTINE);
-    assert_int_equal(1, count_begun(&queue, now_us));
-    for (uint32_t i = 1; i <= 100; i++) {
-        rf_dial_queue_add(&queue, &places[i], RF_DIAL_URGENT);
-        rf_dial_queue_add(&queue, &places[i], RF_DIAL_DEAD);
+    now_us -= SECOND_US;
+    for (uint32_t i = 0; i < 100; i++) {
+        rf_dial_queue_add(&queue, &places[i], RF_DIAL_URGENT, now_us);
+        rf_dial_queue_add(&queue, &places[i], RF_DIAL_DOUBTFUL, now_us);
     }
     assert_int_equal(64, count_begun(&queue, now_us));
+    assert_int_equal(SECOND_US / 4, rf_dial_queue_wait_us(&queue, now_us));
     assert_int_equal(36, count_begun(&queue, now_us + SECOND_US / 4));
+}
+
+static void a_doubt_that_is_over_needs_no_link(void **state)
+{
+    struct rf_dial_queue queue = {0};
+    struct rf_dial_place places[WANTED] = {0};
+    uint64_t             now_us = 8 * (uint64_t)SECOND_US;
+    (void)state;
+    want_all(&queue, places, RF_DIAL_DOUBTFUL);
+    assert_int_equal(1, count_begun(&queue, 0));
+    assert_int_equal(0, count_begun(&queue, now_us));
+    assert_int_equal(UINT64_MAX, rf_dial_queue_wait_us(&queue, now_us));
+    rf_dial_queue_add(&queue, &places[3], RF_DIAL_DOUBTFUL, now_us);
+    assert_ptr_equal(&places[3], rf_dial_queue_next(&queue, now_us));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_end_makes_room),
-                                       cmocka_unit_test(silent_peers_hold_up_no_client)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_pause_follows_the_last_handshake),
+                                       cmocka_unit_test(silent_peers_hold_up_no_client),
+                                       cmocka_unit_test(a_doubt_that_is_over_needs_no_link)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

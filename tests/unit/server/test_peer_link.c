@@ -25,7 +25,7 @@ static void address_not_known_yet(void **state)
     host->base.on_timer = on_timer;
     assert_rc(RF_OK, rf_shard_new(&config, &host->shard));
     assert_rc(RF_OK, rf_links_init(host, why));
-    rf_link_send_frame(host, test_node_id(1), rf_slice_str("gossip"), false, true);
+    rf_link_send_frame(host, test_node_id(1), rf_slice_str("gossip"), false, RF_DIAL_ROUTINE);
     assert_int_equal(0, host->queue.n);
     rf_links_close(host);
     server->ended = true;

@@ -10,7 +10,6 @@
 #define RETRY_US RF_SECOND_US
 #define TURN_US                                                                                    \
     (3u * RF_SECOND_US) /* so long an owner waits for each one before it to end the step */
-#define ALL_MAX 64u     /* in larger clusters some owners get the reports, not all members */
 #define SOME 10u
 #define WIDTH_SHIFT 20
 #define BLOCK 16u /* positions of the ring that are compared together */
@@ -368,7 +367,7 @@ static void send_report(struct rf_control *control, const struct rf_move_report 
     rf_put_u8(body, (uint8_t)(report->ended | report->blocked << 1));
     rf_buf_append_slice(body, rf_slice_str(report->why));
     uint32_t n = first_owners(control, some);
-    bool     all = control->members.n <= ALL_MAX;
+    bool all = control->members.n <= RF_SMALL_CLUSTER_MAX; /* else some owners get the reports */
     for (uint32_t i = 0; i < (all ? control->members.n : n); i++) {
         uint64_t node = all ? rf_entry_member(&control->members.entries[i])->node : some[i];
         if (node != control->config.self.node && rf_members_can_answer(&control->members, node)) {
@@ -455,7 +454,7 @@ void rf_move_run(struct rf_control *control)
     }
     /* Before a copy tries again: the report says why it has failed. */
     if (control->now.mono_us >= move->report_us &&
-        control->out->max - control->out->n >= ALL_MAX + 8) {
+        control->out->max - control->out->n >= RF_SMALL_CLUSTER_MAX + 8) {
         report(control);
     }
     for (uint32_t i = 0; i < RF_MOVE_SHARES && move->n_tables != 0; i++) {

@@ -1,0 +1,131 @@
+#include "server/host/stop.h"
+
+#include <signal.h>
+
+#include "base/assert.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "io/clock.h"
+#include "server/host/shard_host.h"
+
+#define DRAIN_MAX_US 10000000u /* a stop waits so long for requests under way */
+
+/* A task without data for each shard. False: there was not enough memory for all. */
+static bool run_on_shards(struct rf_control_host *host,
+                          bool (*run)(struct rf_task *task, struct rf_thread *thread))
+{
+    bool all = true;
+    for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
+        struct rf_task *task = RF_NEW(struct rf_task);
+        all = all && task != NULL;
+        if (task != NULL) {
+            task->run = run;
+            rf_task_send(&host->base, s, task);
+        }
+    }
+    return all;
+}
+
+static bool drain_shard(struct rf_task *task, struct rf_thread *thread)
+{
+    (void)task;
+    rf_shard_host_drain(rf_shard_host_of(thread));
+    return true;
+}
+
+static bool stop_shard(struct rf_task *task, struct rf_thread *thread)
+{
+    (void)task;
+    uv_stop(&thread->loop.uv);
+    return true;
+}
+
+/* Called when limits.drain_delay is over: load balancers have seen that the node is not ready. */
+static void stop_accepting(struct rf_control_host *host)
+{
+    rf_assert(host->stopping && !host->accepting_over);
+    host->accepting_over = true;
+    host->stop_at_us = rf_clock_now().mono_us + DRAIN_MAX_US;
+    (void)run_on_shards(host, drain_shard);
+}
+
+/* The stop ends when no client is left, or after DRAIN_MAX_US. */
+static void on_stop_timer(uv_timer_t *timer)
+{
+    struct rf_control_host *host = timer->data;
+    struct rf_server       *server = host->base.server;
+    if (!host->accepting_over) {
+        if (rf_clock_now().mono_us >= host->drain_at_us) {
+            stop_accepting(host);
+        }
+        return;
+    }
+    bool over = atomic_load(&server->n_clients) == 0 || rf_clock_now().mono_us >= host->stop_at_us;
+    if (over && run_on_shards(host, stop_shard)) { /* no memory: once more in 10 ms */
+        uv_stop(&host->base.loop.uv);
+    }
+}
+
+void rf_stop_begin(struct rf_control_host *host, uint64_t delay_us)
+{
+    rf_assert(!host->stopping);
+    host->stopping = true;
+    host->drain_at_us = rf_clock_now().mono_us + delay_us;
+    atomic_store(&host->base.server->draining, true);
+    rf_topology_watch(host); /* ends what waits for the members */
+    rf_plugin_reload_tick(host);
+    uv_timer_start(&host->stop_timer, on_stop_timer, 0, 10);
+}
+
+/* Is the process on its way out? One that stops in order to start again is not. */
+static bool is_ending(const struct rf_control_host *host)
+{
+    return host->stopping && host->base.server->end != RF_END_AGAIN;
+}
+
+static void stop_for_good(struct rf_control_host *host)
+{
+    host->base.server->end = RF_END_STOPPED;
+    if (!host->stopping) {
+        rf_stop_begin(host, host->base.server->drain_delay_us);
+    }
+}
+
+void rf_control_host_drain(struct rf_control_host *host)
+{
+    if (!is_ending(host)) {
+        rf_log(RF_LOG_INFO, "stopping", "text=\"an operator has asked for it\"");
+        stop_for_good(host);
+    }
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    struct rf_control_host *host = handle->data;
+    if (is_ending(host)) { /* a second signal: stop without waiting any longer */
+        host->drain_at_us = host->stop_at_us = 0;
+        return;
+    }
+    rf_log(RF_LOG_INFO, "stopping", "signal=%d", number);
+    stop_for_good(host);
+}
+
+void rf_stop_open(struct rf_control_host *host)
+{
+    uv_signal_init(&host->base.loop.uv, &host->sigterm);
+    uv_signal_init(&host->base.loop.uv, &host->sigint);
+    uv_timer_init(&host->base.loop.uv, &host->stop_timer);
+    host->sigterm.data = host;
+    host->sigint.data = host;
+    host->stop_timer.data = host;
+    uv_signal_start(&host->sigterm, on_signal, SIGTERM);
+    uv_signal_start(&host->sigint, on_signal, SIGINT);
+}
+
+void rf_stop_close(struct rf_control_host *host)
+{
+    rf_assert(host->stopping && host->accepting_over);
+    uv_close((uv_handle_t *)&host->sigterm, NULL);
+    uv_close((uv_handle_t *)&host->sigint, NULL);
+    uv_close((uv_handle_t *)&host->stop_timer, NULL);
+}
