@@ -121,10 +121,12 @@ struct rf_result rf_store_set_ranges(struct rf_store *store, const struct rf_sto
 {
     const struct rf_set_ranges_op *set = &op->as.set_ranges;
     struct rf_part                *part = part_of(store, table, op);
+    bool                           is_new = part->marks == NULL;
     RF_TRY(rf_marks_set_ranges(&part->marks, set->ranges, set->blob));
     rf_former_set_layout(part, set->cleanup_layout);
     rf_jobs_files_changed(&store->jobs, part); /* there may be rows that can go */
-    return answer_when_saved(store, part, true, done);
+    /* When one partition is busy, all are asked again. The marks of a large join would then fill the memtables each time. */
+    return answer_when_saved(store, part, is_new || rf_marks_unsaved(part->marks), done);
 }
 
 struct rf_result rf_store_get_marks(struct rf_store *store, const struct rf_store_table *table,

@@ -313,12 +313,13 @@ static struct rf_result check_list(struct rf_slice ranges, bool saved)
 
 /* ---- New ranges --------------------------------------------------------------------------- */
 
-/* The lowest mark with the partner in the span; 0 when it was no partner in a part of it. */
-static uint64_t mark_in(const struct runs *runs, struct rf_span span, uint64_t partner)
+/* The lowest mark with the partner in the span; 0 when it was no partner in a part of it. @param first find_run of its first token */
+static uint64_t mark_in(const struct runs *runs, uint32_t first, struct rf_span span,
+                        uint64_t partner)
 {
     uint64_t lowest = UINT64_MAX;
     uint64_t token = span.first; /* up to here there are marks */
-    for (uint32_t i = find_run(runs, span.first); i < runs->n; i++) {
+    for (uint32_t i = first; i < runs->n; i++) {
         const struct run   *run = &runs->list[i];
         const struct owner *owner = find_owner(run, partner);
         if (run->span.first > token || owner == NULL) {
@@ -337,14 +338,15 @@ static uint64_t mark_in(const struct runs *runs, struct rf_span span, uint64_t p
 static void inherit(const struct rf_marks *marks, struct run *range)
 {
     const struct runs *runs = &marks->runs;
+    uint32_t           first = find_run(runs, range->span.first);
     for (uint32_t k = 0; k < range->n; k++) {
-        range->owners[k].mark = mark_in(runs, range->span, range->owners[k].partner);
+        range->owners[k].mark = mark_in(runs, first, range->span, range->owners[k].partner);
     }
     range->last_ticket = marks->tickets; /* they were for the former ranges */
     memset(range->saved, 0xff, sizeof(range->saved));
     memset(range->settled, 0xff, sizeof(range->settled));
     limit_all(range, lowest_mark(range));
-    for (uint32_t i = find_run(runs, range->span.first); touches(runs, i, range->span.last); i++) {
+    for (uint32_t i = first; touches(runs, i, range->span.last); i++) {
         limit_settled(range, runs->list[i].saved, runs->list[i].settled);
     }
 }
@@ -354,6 +356,9 @@ struct rf_result rf_marks_set_ranges(struct rf_marks **marks, struct rf_slice ra
 {
     struct runs runs = {0};
     bool        is_new = *marks == NULL;
+    if (!is_new && (*marks)->blob != NULL && rf_slice_eq((*marks)->ranges, ranges)) {
+        return rf_result(RF_OK);
+    }
     RF_TRY(check_list(ranges, false));
     struct rf_marks *self = is_new ? RF_NEW(struct rf_marks) : *marks;
     struct rf_blob  *held = blob != NULL ? rf_blob_take(blob) : rf_blob_copy(ranges);
@@ -389,7 +394,9 @@ uint64_t rf_marks_begin(struct rf_marks *marks, uint64_t partner, uint64_t top,
     rf_assert(spans.size % RF_SPAN_SIZE == 0);
     marks->head.watch = top > marks->head.watch ? top : marks->head.watch;
     for (uint32_t i = 0; i < spans.size / RF_SPAN_SIZE; i++) {
-        rf_put_u64(ret_buf, mark_in(&marks->runs, rf_span_at(spans, i), partner));
+        struct rf_span span = rf_span_at(spans, i);
+        rf_put_u64(ret_buf,
+                   mark_in(&marks->runs, find_run(&marks->runs, span.first), span, partner));
     }
     return ++marks->tickets;
 }

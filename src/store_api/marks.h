@@ -19,7 +19,7 @@ struct rf_marks; /* NULL: no ranges are known yet; nothing counts as equal */
 
 /* Takes over new ranges, also for the first time (*marks NULL). What was equal stays equal: where a range is cut or joined,
  * the lowest mark of its parts holds; a partner that is new there has mark 0. The marks must be saved afterwards
- * (rf_marks_save), so that a partner that leaves and returns is new after a crash, too.
+ * (rf_marks_save), so that a partner that leaves and returns is new after a crash, too. The ranges that it has already change nothing.
  * RF_OK, RF_NO_MEMORY, RF_CORRUPT: nothing has changed.
  * @param blob holds the ranges, and gets one more reference; NULL: they are copied. Partitions and tables can share it. */
 RF_CHECKED struct rf_result rf_marks_set_ranges(struct rf_marks **marks, struct rf_slice ranges,

@@ -574,6 +574,18 @@ static void test_losses_keep_deletes(void **state)
     close_world(&world);
 }
 
+static void test_the_same_ranges_are_saved_once(void **state)
+{
+    struct world world;
+    (void)state;
+    open_world(&world);
+    assert_true(set_ranges(&world));
+    uint64_t before = rf_store_stats(world.store).wal_records;
+    assert_true(before >= N_PARTITIONS && set_ranges(&world));
+    assert_int_equal(before, rf_store_stats(world.store).wal_records);
+    close_world(&world);
+}
+
 static void assert_no_value(struct world *world)
 {
     for (uint32_t key = 0; key < N_KEYS; key++) {
@@ -984,6 +996,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_all_dead_rows_go),
                                        cmocka_unit_test(test_grace_period),
                                        cmocka_unit_test(test_losses_keep_deletes),
+                                       cmocka_unit_test(test_the_same_ranges_are_saved_once),
                                        cmocka_unit_test(test_old_log_brings_nothing_back),
                                        cmocka_unit_test(test_old_value_in_memory),
                                        cmocka_unit_test(test_repair_brings_an_old_sibling),
