@@ -135,7 +135,8 @@ static bool is_dead(const struct rf_link *link)
 {
     const struct rf_view *view = rf_shard_view(link->host->shard);
     uint16_t member = view == NULL ? RF_NO_MEMBER : rf_ring_by_node(view->ring, link->node);
-    return member != RF_NO_MEMBER && !rf_shard_alive(link->host->shard, member);
+    return member != RF_NO_MEMBER && !rf_shard_alive(link->host->shard, member) &&
+           !rf_shard_is_unreachable(link->host->shard, member);
 }
 
 /* A handshake that is given up and begun again doubles the work of a peer that is merely busy. A node that is just starting does not
@@ -243,7 +244,7 @@ static void begin_dials(struct rf_shard_host *host)
     struct rf_link *link = NULL;
     while ((link = (struct rf_link *)rf_dial_queue_next(&host->peers.dials, now_us)) != NULL) {
         link->state = LINK_DIALING;
-        link->refused = false;
+        link->refused = link->was_seen = false;
         link->begun_us = now_us;
         link->conn =
             rf_conn_dial(&host->base.loop, link->address != NULL ? link->address : link->dialed_at,
@@ -275,6 +276,19 @@ void rf_link_end_dial(struct rf_link *link)
     begin_dials(link->host);
 }
 
+/* @param wanted the lane of what is to be sent */
+static enum rf_dial_lane choose_lane(const struct rf_link *link, enum rf_dial_lane wanted)
+{
+    if (wanted == RF_DIAL_URGENT || count_members(link->host) <= RF_SMALL_CLUSTER_MAX) {
+        return RF_DIAL_URGENT;
+    }
+    if (!link->was_seen && (link->was_overdue || is_dead(link))) {
+        return RF_DIAL_DOUBTFUL;
+    }
+    /* Without a link that has broken, the member would soon count as unreachable. */
+    return link->was_seen || link->failures != 0 ? RF_DIAL_ROUTINE : wanted;
+}
+
 void rf_link_dial(struct rf_link *link, const char *address, enum rf_dial_lane lane)
 {
     uint64_t now_us = rf_clock_now().mono_us;
@@ -283,14 +297,7 @@ void rf_link_dial(struct rf_link *link, const char *address, enum rf_dial_lane l
     }
     link->state = LINK_QUEUED;
     snprintf(link->dialed_at, sizeof(link->dialed_at), "%s", address);
-    if (count_members(link->host) <= RF_SMALL_CLUSTER_MAX) {
-        lane = RF_DIAL_URGENT;
-    } else if (lane != RF_DIAL_URGENT && is_dead(link)) {
-        lane = RF_DIAL_DOUBTFUL;
-    } else if (lane == RF_DIAL_DOUBTFUL && link->failures != 0) {
-        lane = RF_DIAL_ROUTINE; /* without this link, the member would soon count as unreachable */
-    }
-    rf_dial_queue_add(&link->host->peers.dials, &link->place, lane, now_us);
+    rf_dial_queue_add(&link->host->peers.dials, &link->place, choose_lane(link, lane), now_us);
     begin_dials(link->host);
 }
 

@@ -235,6 +235,7 @@ void rf_link_seen(struct rf_shard_host *host, uint64_t node)
     if (link != NULL && link->conn == NULL && !is_unasked && !rf_link_is_side(link)) {
         link->retry_at_us = 0;
         link->failures = 0;
+        link->was_seen = true;
         (void)dialed_link(host, node, NULL, RF_DIAL_ROUTINE);
     }
 }
@@ -269,10 +270,16 @@ static void report_seen(struct rf_link *link)
 static void drop_stale_frames(struct rf_link *link)
 {
     uint64_t now_us = rf_loop_now(&link->host->base.loop).mono_us;
-    if (link->pending.size == 0 || now_us - link->pending_us > PENDING_MAX_US) {
+    uint64_t age_us = now_us - link->pending_us;
+    if (link->pending.size == 0 || age_us > PENDING_MAX_US) {
         rf_buf_clear(&link->pending);
-        link->pending_us = now_us;
+    } else if (age_us > PENDING_MAX_US / 2) {
+        rf_buf_consume(&link->pending, link->older_size);
+    } else {
+        return;
     }
+    link->older_size = link->pending.size;
+    link->pending_us = now_us;
 }
 
 static void on_hello(struct rf_link *link, const struct rf_message *message)

@@ -18,6 +18,7 @@ struct rf_link {
     bool                  of_member;   /* `address` is that of a member */
     bool                  refused;     /* being closed: further frames are ignored */
     bool                  was_overdue; /* a dial since the last hello */
+    bool                  was_seen;    /* its peer has shown life since the last dial began */
     bool                  main_is_up;  /* of a side link */
     uint32_t              slot;
     uint64_t      node;    /* dialed: the node that was asked for; accepted: the one of its hello */
@@ -25,7 +26,8 @@ struct rf_link {
     char          name[64];   /* of the other side, from its certificate */
     uint64_t      name_hash;  /* of that */
     struct rf_buf pending;    /* frames that wait for the link */
-    uint64_t      pending_us; /* since when */
+    uint64_t      pending_us; /* since when those behind `older_size` wait, at most */
+    size_t        older_size; /* bytes */
     struct rf_lag lag;        /* of the other side's requests */
     uint64_t      begun_us;   /* dialed or accepted, while there is no hello yet */
     const SSL_CTX
