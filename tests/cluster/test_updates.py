@@ -292,3 +292,6 @@ def test_merge_patch(four):
         answer = patch(node, "merged", data=sent, headers=media)
         assert (answer.text if answer.ok else answer.status_code) == result
     assert "merge-patch" in patch(node, "merged", data="{}", headers={"Content-Type": "application/json"}).json()["detail"]
+    once = {"Idempotency-Key": "one-body"}
+    assert node.put("twice", '{"n":1}').ok and patch(node, "twice", {"op": "add", "path": "/a", "value": 1}, headers=once).ok
+    assert not patch(node, "twice", {"op": "add", "path": "/a", "value": 1}, headers=once | media).ok, "it is another request"

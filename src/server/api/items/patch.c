@@ -298,7 +298,8 @@ bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_tab
 
 static uint64_t hash_options(const struct call *call)
 {
-    uint8_t options[2 + 8] = {call->queued.patch.is_write, (uint8_t)call->returns};
+    uint8_t options[2 + 8] = {(uint8_t)(call->queued.patch.is_write | call->is_merge_patch << 1),
+                              (uint8_t)call->returns};
     rf_store_le(options + 2, call->new_ttl_s, 8);
     return rf_hash64(rf_slice(options, sizeof(options)), rf_precondition_hash(call->precondition));
 }
