@@ -113,8 +113,8 @@ static bool has_stalled(struct rf_shard_host *host)
  * waited to be accepted. Returns whether the connection is closed for that reason. */
 static bool abort_after_stall(struct rf_http_conn *http)
 {
-    bool is_stale = http->ready && (has_stalled(http->host) || (http->host->clients->had_stalled &&
-                                                                rf_conn_ssl(http->conn) == NULL));
+    bool is_stale = has_stalled(http->host) || (http->ready && http->host->clients->had_stalled &&
+                                                rf_conn_ssl(http->conn) == NULL);
     if (is_stale) {
         rf_conn_abort(http->conn, "the node has stood still for too long");
     }
