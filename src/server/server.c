@@ -356,20 +356,26 @@ static void take_signals(void)
     signal(SIGXFSZ, SIG_IGN); /* a write beyond a limit of files is an answer, not the end */
 }
 
-/* The thread of an engine that hangs may wake up at any time and use the store, so nothing can be freed. All is on the disk. */
-static void end_if_engines_hang(struct rf_server *server)
+/* A thread that hangs in an engine or at the audit file may wake up at any time, so nothing can be freed. All rows are on the disk. */
+static void end_if_threads_hang(struct rf_server *server)
 {
     uint32_t n_calls = 0;
     for (uint32_t s = 0; s < server->n_shards; s++) {
         n_calls += server->shard_hosts[s].background.engines.n_out;
     }
-    if (n_calls != 0) {
+    bool audit_hangs = rf_audit_file_hangs(&server->audit_file);
+    if (n_calls != 0 || audit_hangs) {
         for (uint32_t s = 0; s < server->n_shards; s++) {
-            rf_audit_log_close(&server->shard_hosts[s].audit);
+            (audit_hangs ? rf_audit_log_abandon
+                         : rf_audit_log_close)(&server->shard_hosts[s].audit);
         }
         rf_hooks_stop(server->catalog.hooks);
-        rf_log(RF_LOG_WARN, "stopped",
-               "text=\"bye; %u calls of storage engines have not returned\"", n_calls);
+        if (n_calls != 0) {
+            rf_log(RF_LOG_WARN, "stopped",
+                   "text=\"bye; %u calls of storage engines have not returned\"", n_calls);
+        } else {
+            rf_log(RF_LOG_WARN, "stopped", "text=\"bye; a write to audit.file has not returned\"");
+        }
         rf_quarantine_close();
         rf_blame_close();
         _exit(server->end != RF_END_STOPPED ? 1 : server->dropped_rows ? EXIT_ROWS_DROPPED : 0);
@@ -382,7 +388,7 @@ static void stop(struct rf_server *server)
         uv_thread_join(&server->shard_hosts[s].base.thread);
         rf_shard_log_stop(&server->shard_hosts[s].log);
     }
-    end_if_engines_hang(server);
+    end_if_threads_hang(server);
     server->ended = true;
     for (uint32_t s = 0; s < server->n_shards; s++) {
         rf_shard_host_fini(&server->shard_hosts[s]);

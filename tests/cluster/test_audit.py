@@ -212,7 +212,7 @@ def test_a_relayed_request():
             request, headers = audit.traced()
             answer = first.request("POST", path, json=body, headers=headers)
             (performer,) = [node for node in cluster.nodes if node.name == answer.headers["Ringfort-Coordinator"]]
-            subject = {"table": "cards", "key": "a"} if keys == ["a"] else {}
-            assert audit.lines_of(first, request) == [{**DEV, "op": "relay", **subject, "to": performer.name, "status": str(answer.status_code)}]
+            subject = {"op": "put", "table": "cards", "key": "a"} if keys == ["a"] else {"op": "batch"}
+            assert audit.lines_of(first, request) == [{**DEV, **subject, "to": performer.name, "status": str(answer.status_code)}]
             assert audit.lines_of(performer, request, len(keys)) == [
                 {"who": "dev", "role": "admin", "via": "n3", "op": "put", "table": "cards", "key": key, "status": "201"} for key in keys]

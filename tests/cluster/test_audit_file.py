@@ -12,15 +12,18 @@ from harness.tables import make_table
 
 SINGLE = "replication: {n: 1}"
 LONG = "k" * 2000
-# Writes to a file with O_APPEND, other than the ordinary log, wait while the gate exists.
+# Writes to audit.log wait while the gate exists.
 HANGING = """#define _GNU_SOURCE
-#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 ssize_t write(int fd, const void *bytes, size_t size)
 {
-    while (fd > 2 && (fcntl(fd, F_GETFL) & O_APPEND) != 0 && access(getenv("RINGFORT_GATE"), F_OK) == 0)
+    char link[32], path[512] = "";
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    while (readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, "/audit.log") && access(getenv("RINGFORT_GATE"), F_OK) == 0)
         usleep(10000);
     return syscall(SYS_write, fd, bytes, size);
 }
@@ -112,6 +115,14 @@ def test_a_disk_that_hangs(tmp_path):
             gate.unlink()
         until(lambda: written(audit.read(node.dir / "audit.log")) == keys and node.get("k", table="cards").status_code == 404, "the lines have come")
         assert 4 << 20 < (node.dir / "audit.log").stat().st_size < 5 << 20
+        gate.touch()
+        try:
+            keys += write_until_refused(node, 200)
+            node.stop()
+        finally:
+            gate.unlink()
+        node.start()
+        assert written(audit.read(node.dir / "audit.log")) == keys
 
 
 def test_settings():

@@ -14,6 +14,8 @@
 #define ASIDE "audit-unwritten.log" /* in the data directory */
 #define ASIDE_PATH_SIZE (RF_PATH_MAX + sizeof("/" ASIDE))
 #define PIPE_PATIENCE_MS 1000
+#define HANG_MS 5000u
+#define LOOK_MS 10u
 
 /* O_NONBLOCK: a pipe without a reader must not hold a thread for ever. */
 static int open_file(const char *path)
@@ -126,6 +128,18 @@ int rf_audit_file_sync(struct rf_audit_file *file, bool closes)
     int error = sync_file(file, closes);
     uv_mutex_unlock(&file->lock);
     return error;
+}
+
+bool rf_audit_file_hangs(struct rf_audit_file *file)
+{
+    for (uint32_t ms = 0; ms < HANG_MS; ms += LOOK_MS) {
+        if (uv_mutex_trylock(&file->lock) == 0) {
+            uv_mutex_unlock(&file->lock);
+            return false;
+        }
+        uv_sleep(LOOK_MS);
+    }
+    return true;
 }
 
 void rf_audit_file_set_aside(const char *data_dir, struct rf_slice lines)

@@ -27,6 +27,9 @@ int rf_audit_file_append(struct rf_audit_file *file, const char *path, struct rf
 /* Makes the lines durable. Returns 0 or an errno. @param closes the file until the next line */
 int rf_audit_file_sync(struct rf_audit_file *file, bool closes);
 
+/* Does a write or sync go on for five more seconds? To be asked when no further ones begin. */
+bool rf_audit_file_hangs(struct rf_audit_file *file);
+
 /* Keeps lines that the file has refused at a stop in the data directory, until the next start. */
 void rf_audit_file_set_aside(const char *data_dir, struct rf_slice lines);
 

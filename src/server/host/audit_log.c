@@ -272,6 +272,18 @@ void rf_audit_log_close(struct rf_audit_log *log)
     rf_buf_fini(&log->lines);
 }
 
+void rf_audit_log_abandon(struct rf_audit_log *log)
+{
+    struct rf_buf rest = {0};
+    if (log->is_on) {
+        stop(log);
+    }
+    rf_buf_append_slice(&rest, rf_buf_slice(&log->write.lines)); /* the pool only reads them */
+    rf_buf_append_slice(&rest, rf_buf_slice(&log->lines));
+    rf_audit_file_set_aside(log->thread->server->config.node.data_dir, rf_buf_slice(&rest));
+    rf_buf_fini(&rest);
+}
+
 bool rf_audit_logs_are_behind(const struct rf_server *server)
 {
     bool is_behind = false;

@@ -43,6 +43,9 @@ void rf_audit_log_configure(struct rf_audit_log *log, const struct rf_audit_conf
 /* Writes the last lines. To be called after the thread has ended. Blocks. */
 void rf_audit_log_close(struct rf_audit_log *log);
 
+/* In place of that, when the file hangs: keeps the waiting lines in the data directory, and frees nothing. Blocks. */
+void rf_audit_log_abandon(struct rf_audit_log *log);
+
 /* Adds a line, which is never dropped. @param fields each with a space before it */
 void rf_audit_log_add(struct rf_audit_log *log, struct rf_slice fields);
 /* Counts a 401 or 403, and returns whether it may have a line. Anybody can cause these, and must not fill the disk with them. */

@@ -330,9 +330,9 @@ void rf_audit_end(struct rf_exchange *exchange, uint16_t status)
         /* A batch that succeeds has a result for each operation, unless its client left before that one began. */
         uint16_t own = !notes->is_batch || is_relay || status >= 400 ? status : RF_AUDIT_UNANSWERED;
         own = list[i].status != 0 && !is_relay ? list[i].status : own;
-        if (own == 401 || own == 403 ? rf_audit_log_admit_refusal(log_of(exchange))
-                                     : list[i].is_wanted) {
-            add_line(exchange, i, is_relay ? "relay" : NULL, own);
+        if (list[i].is_wanted ||
+            ((own == 401 || own == 403) && rf_audit_log_admit_refusal(log_of(exchange)))) {
+            add_line(exchange, i, is_relay && notes->is_batch ? "batch" : NULL, own);
             n = is_relay ? 0 : n;
         }
     }

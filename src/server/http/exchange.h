@@ -79,10 +79,12 @@ struct rf_exchange {
     bool flows;   /* its answer has begun and is not done: events.h */
     bool waits;   /* for changes or events, as long as the client likes */
     struct {
-        bool          is; /* the operations are a batch: `ops` is on the heap */
-        bool          waits;
-        bool          elsewhere; /* it has a table that this node cannot use */
-        uint32_t      n_begun;   /* operations, from the first one on, that do not wait any more */
+        bool is; /* the operations are a batch: `ops` is on the heap */
+        bool waits;
+        bool elsewhere; /* it has a table that this node cannot use */
+        bool
+            lacks_line; /* the audit log has refused an operation, so no other member may perform it */
+        uint32_t      n_begun; /* operations, from the first one on, that do not wait any more */
         uint32_t      n_running;
         uint32_t      n_over;  /* with a result */
         enum rf_rc    failure; /* of a restore's first row that has failed */

@@ -248,7 +248,7 @@ static bool is_past(const char *time)
 
 static void audit_token(struct rf_exchange *exchange, const char *id, const char *role)
 {
-    rf_audit_field(exchange, "made", rf_slice_str(id));
+    rf_audit_name(exchange, "made", id);
     rf_audit_name(exchange, "made_role", role);
 }
 

@@ -261,7 +261,7 @@ void rf_api_batch(struct rf_exchange *exchange)
         make_op(exchange, &ops[i], i, batch, retry);
     }
     rf_mem_free(batch);
-    bool relayed = exchange->batch.elsewhere && relay(exchange);
+    bool relayed = exchange->batch.elsewhere && !exchange->batch.lacks_line && relay(exchange);
     chain(ops, n);
     exchange->ops = ops;
     exchange->n_ops = n;

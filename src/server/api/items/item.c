@@ -118,6 +118,7 @@ static bool check_item(struct rf_item_op *op, struct rf_item_request *item,
                                    item->detail);
     }
     if (item->rc != RF_OK) {
+        exchange->batch.lacks_line = exchange->batch.lacks_line || item->rc == RF_AUDIT_BEHIND;
         return false;
     }
     const struct rf_table *table = rf_api_table(exchange->host, item);
