@@ -63,6 +63,7 @@ type feedPage struct {
 	Time            int64
 	InListing       bool `json:"in_listing"`
 	CaughtUp        bool `json:"caught_up"`
+	Stalled         bool
 }
 
 // Changes calls each with the last state of every key that changes, at least once, until that returns an error or the context ends.
@@ -77,6 +78,9 @@ func (c *Client) Changes(ctx context.Context, options *ChangesOptions, each func
 		page, err := c.nextChanges(ctx, &r, o.Once)
 		if err != nil {
 			return err
+		}
+		if page.Stalled && o.Once {
+			return &Error{Status: http.StatusServiceUnavailable, Code: "RF-QUORUM-UNAVAILABLE", Detail: page.Warning, Retryable: true}
 		}
 		if page.Warning != "" && page.Warning != warning {
 			log.Printf("ringfort: %q", page.Warning)

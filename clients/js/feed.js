@@ -7,7 +7,7 @@ const OUTAGE_MS = 1000; // at most, between the calls during an outage
 
 /** @typedef {{ key: string | Uint8Array }} Item */
 /** @typedef {{ listing?: string, deleted?: boolean }} Line */
-/** @typedef {{ changes: Line[], cursor: string, time: number, in_listing: boolean, caught_up: boolean, warning?: string }} Page */
+/** @typedef {{ changes: Line[], cursor: string, time: number, in_listing: boolean, caught_up: boolean, stalled?: boolean, warning?: string }} Page */
 /** @typedef {{ kind: string, key?: string | Uint8Array, item?: Item, cursor?: string, time?: number }} Change */
 /** @typedef {object} Cluster
  * @property {(request: object, first: string[]) => Promise<import("./answers.js").Answer & { url: string }>} send
@@ -44,6 +44,7 @@ export async function* readFeed({ send, isClosed, warn, itemOf }, { table, prefi
       await pause(Math.random() * OUTAGE_MS, signal);
       continue;
     }
+    if (page.stalled && !follow) throw new RingfortError(503, { code: "RF-QUORUM-UNAVAILABLE", detail: page.warning, retryable: true });
     if (page.warning && page.warning !== warning) warn(page.warning);
     [json, warning] = [{ cursor: page.cursor }, page.warning];
     for (const line of page.changes) {

@@ -76,6 +76,7 @@ struct rf_view {
     struct rf_ring
             *ring; /* one reference; while owners change, it has the tokens before and after */
     bool     has_completions; /* the map has RF_FEATURE_COMPLETIONS */
+    uint32_t n_departed;      /* members of the map that have LEFT */
     uint32_t n_tables;
     struct rf_table *tables; /* sorted by name */
     uint32_t        *by_id;  /* their indexes by ascending id */

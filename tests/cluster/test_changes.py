@@ -117,6 +117,25 @@ def test_no_cursor_passes_a_change(four):
         readers.have(items)
 
 
+def test_a_stalled_feed_is_named(four):
+    """F10. While the table is busy, each answer has lines, and so none is an error."""
+    table = new_table(four)
+    stalled = b'"caught_up":false,"stalled":true,"warning":"n1 cannot read the log of n9"'
+
+    def stall(request):
+        answer = request.forward()
+        answer.body = answer.body.replace(b'"caught_up":true', stalled)
+        return answer
+    with Readers(four, table, proxies=True) as readers:
+        readers.follow_rule(lambda _: stall)
+        readers.start(once=True)
+        until(lambda: all("the log of n9" in reader.failure() for reader in readers), "all have failed")
+        readers.kill()
+        readers.start()
+        readers.have(put(four, table, {"k": b"1"}))
+        readers.until(lambda reader: "the log of n9" in reader.said(), "it names the log")
+
+
 def test_large_values_and_many_keys(four):
     """An answer has a limit, and so has a page of the log."""
     table = new_table(four)

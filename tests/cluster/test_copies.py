@@ -74,3 +74,7 @@ def test_a_prefix_outside_the_role_gets_a_warning(site):
     for command in ("ls", "ls --count", "ls -o json", "export", "del --yes"):
         for prefix, n_warnings in (("bob/", 1), ("ann/", 0)):
             assert run(site, *command.split(), "--prefix", prefix, token=token).stderr.count("warning") == n_warnings
+    make_table(site, "kept")
+    load(site, "kept", lines({"bob/1": "1"}))
+    empty = run(site, "changes", "--once", "--prefix", "bob/", token=token).stdout
+    assert "cannot read its prefix" in load(site, "kept", empty, "--exact", code=1) and exported(site, "kept") == {"bob/1": "1"}

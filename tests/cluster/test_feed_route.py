@@ -203,6 +203,7 @@ def test_missing_logs_are_named(cluster):
     items = {key: b"v" for key in numbered("k", 20) if first.put(key, "v", table="weak").ok}
     before_ms, answer = weak.opened()["time"], weak.step()
     assert weak.copy == items and (answer["time"], answer["caught_up"]) == (before_ms, False)
+    assert answer["stalled"] and "the log of n3," in answer["warning"]
     second.freeze()
     for reader in (usual, Reader(first, "usual")):
         answer = reader.ask(wait="999s")
@@ -247,6 +248,18 @@ def test_deletes_that_only_a_former_member_has_logged(cluster):
     cluster.add()
     time.sleep(9)
     cluster.remove(cluster.nodes[2])
+    assert reader.catch_up() == {} and reader.n_listings == 2
+
+
+@pytest.mark.settings(SHORT_TIMEOUT)
+def test_deletes_of_a_member_that_the_reader_has_never_met(cluster):
+    """F11."""
+    reader = following(cluster, "single", "replication: {n: 1}", "tombstone_grace: 8s")
+    assert written(cluster.nodes[0], "single", numbered("k", 40)) == reader.catch_up()
+    guest = cluster.add()
+    write(cluster.nodes[0], "single", numbered("k", 40, None))
+    time.sleep(9)
+    cluster.remove(guest)
     assert reader.catch_up() == {} and reader.n_listings == 2
 
 
@@ -312,6 +325,18 @@ def test_a_loss_that_only_a_new_member_has_accepted(cluster):
     assert "listing" not in str(until(reader.ask, "it answers").json()["changes"])
     assert cluster.nodes[2].request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
     until(lambda: reader.step() and reader.n_listings == 2, "the table is listed", 20)
+
+
+@pytest.mark.settings({**SHORT_DEATH, "repair.interval": "1s"})
+def test_a_loss_whose_acceptor_is_gone(cluster):
+    """F11."""
+    first, _, acceptor = cluster.nodes
+    reader = following(cluster, "outlived")
+    assert acceptor.request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
+    until(lambda: "lost_at" in first.request("GET", "/api/v1/tables/outlived/log").json(), "its partner knows", 20)
+    acceptor.kill()
+    first.sees("n1", "n2")
+    assert reader.catch_up() == {} and reader.n_listings == 2
 
 
 def test_a_new_member_whose_log_lacks_its_rows(cluster):

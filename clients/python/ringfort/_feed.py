@@ -75,6 +75,8 @@ class Feed:
         if response.body.get("code") == "RF-ROUTE-NOT-FOUND":
             response.body["detail"] = "changes() needs a node of release 0.4.0 or later"
         page, self._node = _checked(response), response.url
+        if page.get("stalled") and not self._follows:
+            raise Error(503, {"code": "RF-QUORUM-UNAVAILABLE", "detail": page["warning"], "retryable": True})
         return page
 
     def _outlasts(self, error: Error) -> bool:

@@ -70,7 +70,14 @@ static int begin_listing(struct rf_import_copy *copy)
 
 int rf_import_copy_mark(struct rf_import_copy *copy, const struct rf_import_item *mark)
 {
-    int code = check_target(copy, mark->source);
+    int  code = check_target(copy, mark->source);
+    bool is_of_listing = mark->kind == RF_IMPORT_BEGIN || copy->stage == RF_STAGE_LISTS ||
+                         copy->stage == RF_STAGE_HAS_LISTED;
+    if (code == RF_EXIT_OK && copy->is_exact && is_of_listing && mark->has_warning) {
+        code = refuse(
+            copy,
+            "the feed's role cannot read its prefix, so --exact would delete all of it from the copy");
+    }
     if (code == RF_EXIT_OK && mark->kind == RF_IMPORT_BEGIN) {
         code = begin_listing(copy);
     } else if (code == RF_EXIT_OK && mark->kind == RF_IMPORT_END) {

@@ -31,12 +31,13 @@ enum {
     IN_LISTING,
     CAUGHT_UP,
     WARNING,
+    STALLED,
     N_MEMBERS
 };
 static const char *const names[N_MEMBERS] = {
     "value", "text",   "expires_at", "version",   "timestamp", "key",     "key_b64",
     "ttl",   "table",  "siblings",   "context",   "deleted",   "listing", "cursor",
-    "time",  "source", "in_listing", "caught_up", "warning"};
+    "time",  "source", "in_listing", "caught_up", "warning",   "stalled"};
 
 static bool refuse(char ret_why[RF_IMPORT_WHY], const char *why)
 {
@@ -208,7 +209,8 @@ static bool take_mark(const struct rf_slice *members, struct rf_import_item *ret
                                                 : ends ? RF_IMPORT_END
                                                        : RF_IMPORT_CURSOR,
                                         .key = members[CURSOR],
-                                        .source = members[SOURCE]};
+                                        .source = members[SOURCE],
+                                        .has_warning = members[WARNING].size != 0};
     return begins || ends || is_string(members[CURSOR]);
 }
 

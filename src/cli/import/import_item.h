@@ -13,7 +13,7 @@ struct rf_import_value {
     int64_t         expires_ms; /* 0: never */
 };
 
-/* The other lines of a feed have only `source`, and a cursor is in `key`. */
+/* The other lines of a feed have only `source` and `has_warning`, and a cursor is in `key`. */
 enum rf_import_kind {
     RF_IMPORT_PUT,
     RF_IMPORT_DELETE,
@@ -30,6 +30,7 @@ struct rf_import_item {
     struct rf_import_value one;
     uint32_t               n_values;
     bool                   is_exported; /* it has a member that only a node writes */
+    bool                   has_warning;
 };
 
 /* Checks a record with all of its siblings. False: it is no item. */

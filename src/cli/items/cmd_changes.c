@@ -1,4 +1,5 @@
 /* The command changes. A node makes the feed, so this is one request in a loop. */
+#include "cli/client/pause.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/feed_cursor.h"
@@ -9,6 +10,8 @@
 #define WAIT_MS 15000u      /* for which a node may hold an empty answer back */
 #define SHORT_WAIT_MS 5000u /* with several URLs: only a late answer shows that a node hangs */
 #define ONCE_ROUNDS 7u
+#define STALL_PAUSE_US 1000000u
+#define BEGIN "{\"listing\":\"begin\"}"
 #define TEXT_OF(slice) (int)(slice).size, (const char *)(slice).data
 
 static struct {
@@ -30,12 +33,12 @@ static const struct rf_cli_option option_table[] = {
 };
 
 /* The members of an answer. All have those before WARNING. */
-enum { CHANGES, CURSOR, TIME, IN_LISTING, CAUGHT_UP, SOURCE, WARNING, N_MEMBERS };
+enum { CHANGES, CURSOR, TIME, IN_LISTING, CAUGHT_UP, SOURCE, WARNING, STALLED, N_MEMBERS };
 
 static bool scan_page(struct rf_slice body, struct rf_slice page[N_MEMBERS])
 {
-    static const char *const names[] = {"changes",   "cursor", "time",   "in_listing",
-                                        "caught_up", "source", "warning"};
+    static const char *const names[] = {"changes",   "cursor", "time",    "in_listing",
+                                        "caught_up", "source", "warning", "stalled"};
     bool                     is_whole = rf_scan_members(body, names, N_MEMBERS, page);
     for (int i = 0; i < WARNING; i++) {
         is_whole = is_whole && page[i].size != 0;
@@ -81,13 +84,15 @@ static void print_page(const struct rf_slice page[N_MEMBERS], json_t *saved)
 {
     bool            in_listing = rf_slice_is(page[IN_LISTING], "true");
     struct rf_slice line;
-    if (saved != NULL && !in_listing) {
+    if (saved != NULL && !rf_slice_starts_with(page[CHANGES], rf_slice_str("[" BEGIN))) {
         printf("{\"cursor\":\"%s\",\"time\":%lld,\"source\":%.*s}\n", rf_cli_text(saved, "cursor"),
                rf_cli_integer(saved, "time"), TEXT_OF(page[SOURCE]));
     }
     for (struct rf_scan lines = rf_scan_of(page[CHANGES]); rf_scan_element(&lines, &line);) {
-        if (rf_slice_is(line, "{\"listing\":\"begin\"}")) {
-            printf("{\"listing\":\"begin\",\"source\":%.*s}\n", TEXT_OF(page[SOURCE]));
+        if (rf_slice_is(line, BEGIN)) {
+            printf("{\"listing\":\"begin\",\"source\":%.*s%s%.*s}\n", TEXT_OF(page[SOURCE]),
+                   page[WARNING].size == 0 ? "" : ",\"warning\":", (int)page[WARNING].size,
+                   page[WARNING].size == 0 ? "" : (const char *)page[WARNING].data);
         } else {
             rf_plain_print(line, options.readable);
         }
@@ -98,11 +103,23 @@ static void print_page(const struct rf_slice page[N_MEMBERS], json_t *saved)
     fflush(stdout);
 }
 
+/* The answers of a busy table have lines, and so are no errors, although the feed cannot catch up. False: --once gives up. */
+static bool outwait_stall(const struct rf_slice page[N_MEMBERS], uint32_t *n_stalled)
+{
+    *n_stalled = options.once && rf_slice_is(page[STALLED], "true") ? *n_stalled + 1 : 0;
+    if (*n_stalled == ONCE_ROUNDS) {
+        rf_notice("the feed cannot catch up without that log");
+        return false;
+    }
+    return *n_stalled == 0 || rf_pause(STALL_PAUSE_US, NULL);
+}
+
 static int follow(struct rf_transfer *transfer, json_t *saved)
 {
     struct rf_buf target = {0}, body = {0};
     uint32_t      wait_ms = transfer->client.n_urls > 1 ? SHORT_WAIT_MS : WAIT_MS;
     bool          has_caught_up = false, has_warned = false;
+    uint32_t      n_stalled = 0;
     int           code = RF_EXIT_OK;
     rf_target_add(&target, "/api/v1/tables/", transfer->client.table);
     rf_target_add(&target,
@@ -127,6 +144,10 @@ static int follow(struct rf_transfer *transfer, json_t *saved)
                       (const char *)page[WARNING].data + 1);
         }
         print_page(page, saved);
+        if (!outwait_stall(page, &n_stalled)) {
+            code = RF_EXIT_FAILED;
+            break;
+        }
         has_warned = page[WARNING].size != 0;
         has_caught_up = has_caught_up || rf_slice_is(page[CAUGHT_UP], "true");
         rf_buf_clear(&body);

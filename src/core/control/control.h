@@ -204,6 +204,8 @@ struct rf_rebuild_status rf_control_rebuild(const struct rf_control *control);
 /* After an accepted loss or the restore of a whole cluster, old rows may reach this node that no read has shown for a long time. Returns
  * a time by which that has ended. 0: it has never begun. UINT64_MAX: it goes on. */
 uint64_t rf_control_old_rows_until_ms(const struct rf_control *control);
+/* The last acceptance of a loss in the cluster of which this node knows; 0: none. */
+uint64_t rf_control_loss_accepted_ms(const struct rf_control *control);
 
 /* ---- Topology: who owns tokens, and how that changes (core/control/topology/README.md) ------------------------ */
 

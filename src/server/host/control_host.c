@@ -515,6 +515,8 @@ static void run_machine(struct rf_control_host *host)
         /* Before the effects, which may store such rows. */
         atomic_store(&host->base.server->old_rows_until_ms,
                      rf_control_old_rows_until_ms(host->control));
+        atomic_store(&host->base.server->loss_accepted_ms,
+                     rf_control_loss_accepted_ms(host->control));
         for (uint32_t i = 0; i < effects.n; i++) {
             do_effect(host, &effects.list[i]);
         }

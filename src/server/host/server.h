@@ -108,6 +108,7 @@ struct rf_server {
     _Atomic uint64_t
         rows_given_up_ms; /* when a volatile table last lost rows for good; 0: not in this run */
     _Atomic uint64_t          old_rows_until_ms; /* rf_control_old_rows_until_ms */
+    _Atomic uint64_t          loss_accepted_ms;  /* rf_control_loss_accepted_ms */
     _Atomic uint64_t          client_bytes; /* what they make the node hold (server/http/admit.h) */
     _Atomic uint64_t          cluster;      /* id; 0 before admission */
     uint64_t                  hash_secret;

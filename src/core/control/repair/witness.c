@@ -74,3 +74,8 @@ uint64_t rf_control_old_rows_until_ms(const struct rf_control *control)
     const struct rf_witness *witness = &control->witness;
     return witness->accepted_ms != 0 && witness->merged_ms == 0 ? UINT64_MAX : witness->merged_ms;
 }
+
+uint64_t rf_control_loss_accepted_ms(const struct rf_control *control)
+{
+    return control->witness.accepted_ms;
+}

@@ -101,6 +101,10 @@ static void complete_view(const struct rf_map *map, struct rf_view *view)
 {
     view->map_epoch = map->epoch;
     view->has_completions = (map->features & RF_FEATURE_COMPLETIONS) != 0;
+    view->n_departed = 0;
+    for (uint32_t m = 0; m < map->n; m++) {
+        view->n_departed += map->members[m].state == RF_MEMBER_LEFT;
+    }
     for (uint32_t t = 0; t < map->n_tables; t++) {
         const struct rf_table *table = rf_view_table(view, rf_slice_str(map->tables[t].name));
         if (table != NULL && table->unfilled == NULL) {

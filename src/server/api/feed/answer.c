@@ -33,7 +33,12 @@ static void put_answer(struct rf_buf *body, struct rf_feed *feed)
     rf_json_bool(body, "in_listing", feed->cursor.stage == RF_FEED_IN_LISTING);
     rf_json_bool(body, "caught_up", feed->has_caught_up);
     rf_api_put_source(body, feed->host->base.server, feed->table);
-    rf_api_warn_of_prefix(body, &feed->role, rf_list_key(&feed->prefix));
+    if (feed->is_stalled) {
+        rf_json_bool(body, "stalled", true);
+        rf_json_text(body, "warning", feed->detail);
+    } else {
+        rf_api_warn_of_prefix(body, &feed->role, rf_list_key(&feed->prefix));
+    }
     rf_buf_append_str(body, feed->as_ndjson ? "}\n" : "}");
 }
 

@@ -28,11 +28,12 @@ enum {
     PLACE,
     NEXT_TIME,
     NEXT,
+    DEPARTED,
     N_NAMES
 };
 static const char *const names[N_NAMES] = {"table",  "prefix", "time",      "members",  "regions",
                                            "rights", "given",  "lost",      "listings", "stage",
-                                           "listed", "place",  "next_time", "next"};
+                                           "listed", "place",  "next_time", "next",     "departed"};
 
 void rf_feed_member_drop(struct rf_feed_member *member)
 {
@@ -111,6 +112,9 @@ void rf_feed_cursor_put(struct rf_buf *body, const struct rf_feed_cursor *cursor
     rf_json_u64(&json, names[LOST], cursor->lost_ms);
     rf_json_u64(&json, names[LISTINGS], cursor->n_listings);
     rf_json_u64(&json, names[STAGE], cursor->stage);
+    if (cursor->n_departed != UINT64_MAX) {
+        rf_json_u64(&json, names[DEPARTED], cursor->n_departed);
+    }
     if (is_listing) {
         rf_json_text(&json, names[LISTED], cursor->table);
     }
@@ -217,6 +221,7 @@ static struct rf_result take_json(struct rf_slice json, struct rf_slice prefix,
     cursor->given_ms = number_or_zero(values[GIVEN]);
     cursor->lost_ms = number_or_zero(values[LOST]);
     cursor->n_listings = number_or_zero(values[LISTINGS]);
+    cursor->n_departed = values[DEPARTED].size == 0 ? UINT64_MAX : number_or_zero(values[DEPARTED]);
     struct rf_slice table =
         rf_feed_unquoted(values[cursor->stage == RF_FEED_IN_LISTING ? LISTED : TABLE]);
     snprintf(cursor->table, sizeof(cursor->table), "%.*s", (int)table.size,

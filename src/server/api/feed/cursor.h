@@ -44,8 +44,10 @@ struct rf_feed_cursor {
     uint64_t time_ms;                   /* the changes before it have had their lines */
     uint64_t next_time_ms; /* the same after this round or listing; 0: it proves nothing */
     uint64_t given_ms;     /* when the reader got the cursor */
-    uint64_t lost_ms;      /* the latest loss of a volatile table that the reader has listed for */
+    uint64_t lost_ms;      /* the latest loss of rows that the reader has listed for */
     uint64_t n_listings;   /* since the reader last caught up */
+    uint64_t
+                           n_departed; /* the view's count of members that had left before the reader's time; UINT64_MAX: not known */
     enum rf_feed_stage     stage;
     struct rf_buf          place;
     struct rf_feed_member *members;

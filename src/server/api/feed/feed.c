@@ -91,7 +91,6 @@ static void name_silent(struct rf_feed *feed)
                 rf_ring_is_former_id(ring, i) ? "the lost disk of " : "", ring->members[i].name);
         }
     }
-    feed->rc = RF_QUORUM_UNAVAILABLE;
     snprintf(feed->detail, sizeof(feed->detail),
              "%.40s cannot read the log of %s%s, and the other logs may lack changes",
              feed->host->base.server->config.node.name, names, size < sizeof(names) ? "" : "…");
@@ -112,7 +111,7 @@ static void end_round(struct rf_feed *feed)
 {
     struct rf_feed_cursor *cursor = &feed->cursor;
     bool                   has_more = has_unread_pages(cursor);
-    rf_feed_pass_pages(cursor, feed->round.view->ring, false);
+    rf_feed_pass_pages(cursor, feed->round.view, false);
     /* A round of several answers proves only the time of its first one, and the reader may have been away since. */
     feed->has_caught_up =
         !has_more && cursor->next_time_ms != 0 && cursor->stage != RF_FEED_IN_ROUND;
@@ -120,8 +119,10 @@ static void end_round(struct rf_feed *feed)
     cursor->time_ms =
         cursor->next_time_ms > cursor->time_ms ? cursor->next_time_ms : cursor->time_ms;
     cursor->n_listings = has_more ? cursor->n_listings : 0;
-    if (!has_more && cursor->next_time_ms == 0 && feed->lines.size == 0) {
+    if (!has_more && cursor->next_time_ms == 0) {
         name_silent(feed);
+        feed->is_stalled = true;
+        feed->rc = feed->lines.size == 0 ? RF_QUORUM_UNAVAILABLE : RF_OK;
     }
 }
 
@@ -151,9 +152,10 @@ static void begin_listing(struct rf_feed *feed)
     uint32_t               n = rf_feed_fewest_owners(cursor, ring, table, rf_feed_is_at_end);
     if (n < table->side[0].read_quorum && n < table->side[0].n_serving) {
         name_silent(feed);
+        feed->rc = RF_QUORUM_UNAVAILABLE;
         return;
     }
-    rf_feed_pass_pages(cursor, ring, true);
+    rf_feed_pass_pages(cursor, feed->round.view, true);
     rf_feed_name_table(ring, table, cursor->table);
     rf_buf_clear(&cursor->place);
     cursor->stage = RF_FEED_IN_LISTING;
@@ -202,7 +204,7 @@ static void begin_round(struct rf_feed *feed, bool seeks_end)
         return;
     }
     round->seeks_end =
-        seeks_end || rf_feed_must_list(&feed->cursor, round->view->ring, round->table, now.wall_ms);
+        seeks_end || rf_feed_must_list(&feed->cursor, round->view, round->table, now.wall_ms);
     if (!rf_feed_meet(&feed->cursor, round->view->ring, round->table)) {
         feed->rc = RF_NO_MEMORY;
         rf_feed_answer(feed);
@@ -258,7 +260,7 @@ static void begin(struct rf_feed *feed, const struct rf_table *table)
     uint64_t rights = hash_rights(feed), age_us = (now.wall_ms - cursor->given_ms) * 1000;
     bool     must_list =
         (cursor->rights != 0 && cursor->rights != rights) ||
-        rf_feed_must_list(cursor, rf_shard_view(feed->host->shard)->ring, table, now.wall_ms);
+        rf_feed_must_list(cursor, rf_shard_view(feed->host->shard), table, now.wall_ms);
     cursor->rights = rights;
     feed->table = table->id;
     if (!must_list && cursor->stage == RF_FEED_IN_LISTING && rf_feed_answer_page(feed, table)) {

@@ -43,7 +43,8 @@ struct rf_feed {
     struct rf_feed_cursor cursor;
     bool                  as_ndjson;
     /* The answer. */
-    bool          has_caught_up;
+    bool has_caught_up;
+    bool is_stalled;  /* too few logs can be read for the time to move; `detail` names the others */
     enum rf_rc    rc; /* not RF_OK: a problem, with this detail */
     char          detail[256];
     struct rf_buf lines;

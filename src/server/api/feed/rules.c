@@ -24,12 +24,13 @@ void rf_feed_name_table(const struct rf_ring *ring, const struct rf_table *table
              (int)region.size, (const char *)region.data);
 }
 
-bool rf_feed_must_list(const struct rf_feed_cursor *cursor, const struct rf_ring *ring,
+bool rf_feed_must_list(const struct rf_feed_cursor *cursor, const struct rf_view *view,
                        const struct rf_table *table, uint64_t now_ms)
 {
-    char     name[RF_FEED_TABLE_SIZE];
-    uint32_t served = 0, remaining = 0; /* a bit for each region */
-    uint32_t n_gone = 0;
+    const struct rf_ring *ring = view->ring;
+    char                  name[RF_FEED_TABLE_SIZE];
+    uint32_t              served = 0, remaining = 0; /* a bit for each region */
+    uint32_t              n_gone = 0;
     for (uint32_t i = 0; i < cursor->n_members; i++) {
         const struct rf_feed_member *member = &cursor->members[i];
         if (member->region != 0) {
@@ -38,6 +39,10 @@ bool rf_feed_must_list(const struct rf_feed_cursor *cursor, const struct rf_ring
             remaining |= (uint32_t)!is_gone << member->region % 32;
             n_gone += is_gone;
         }
+    }
+    /* Members may also have come and gone while the reader was away. */
+    if (view->n_departed > cursor->n_departed && view->n_departed - cursor->n_departed > n_gone) {
+        n_gone = view->n_departed - (uint32_t)cursor->n_departed;
     }
     uint64_t time_ms = cursor->stage == RF_FEED_IN_LISTING ? cursor->next_time_ms : cursor->time_ms;
     bool     may_be_purged =
@@ -108,9 +113,10 @@ bool rf_feed_meet(struct rf_feed_cursor *cursor, const struct rf_ring *ring,
     return true;
 }
 
-void rf_feed_pass_pages(struct rf_feed_cursor *cursor, const struct rf_ring *ring, bool lists)
+void rf_feed_pass_pages(struct rf_feed_cursor *cursor, const struct rf_view *view, bool lists)
 {
-    bool has_read_all = cursor->stage != RF_FEED_IN_ROUND;
+    const struct rf_ring *ring = view->ring;
+    bool                  has_read_all = cursor->stage != RF_FEED_IN_ROUND;
     for (uint32_t i = 0; i < ring->n_members; i++) {
         struct rf_feed_member *member = &cursor->members[i];
         has_read_all = has_read_all && (member->node == 0 || rf_feed_is_at_end(member));
@@ -120,6 +126,7 @@ void rf_feed_pass_pages(struct rf_feed_cursor *cursor, const struct rf_ring *rin
             member->next = (struct rf_feed_mark){0};
         }
     }
+    cursor->n_departed = has_read_all || lists ? view->n_departed : cursor->n_departed;
     while ((has_read_all || lists) && cursor->n_members > ring->n_members) {
         rf_feed_member_drop(&cursor->members[--cursor->n_members]);
     }

@@ -9,7 +9,7 @@
 void rf_feed_name_table(const struct rf_ring *ring, const struct rf_table *table,
                         char ret_name[RF_FEED_TABLE_SIZE]);
 /* Is the cursor of no use for the table as it is now (F8, F11)? */
-bool rf_feed_must_list(const struct rf_feed_cursor *cursor, const struct rf_ring *ring,
+bool rf_feed_must_list(const struct rf_feed_cursor *cursor, const struct rf_view *view,
                        const struct rf_table *table, uint64_t now_ms);
 /* The lowest horizon of all members (F6). */
 uint64_t rf_feed_horizon(const struct rf_feed_cursor *cursor);
@@ -35,6 +35,6 @@ bool rf_feed_is_covered(const struct rf_feed_cursor *cursor, const struct rf_rin
 bool rf_feed_may_have_lost(const struct rf_feed_cursor *cursor, const struct rf_ring *ring,
                            const struct rf_table *table);
 /* Moves the cursor behind the round's pages. @param lists a listing follows, which needs nothing of members that have left */
-void rf_feed_pass_pages(struct rf_feed_cursor *cursor, const struct rf_ring *ring, bool lists);
+void rf_feed_pass_pages(struct rf_feed_cursor *cursor, const struct rf_view *view, bool lists);
 
 #endif

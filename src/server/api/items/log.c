@@ -182,7 +182,9 @@ static void set_table(struct rf_log_read *self, const struct rf_server *server,
                       const struct rf_table *table)
 {
     self->table = table->id;
-    self->lost_ms = table->is_volatile ? atomic_load(&server->rows_given_up_ms) : 0;
+    uint64_t given_up_ms = table->is_volatile ? atomic_load(&server->rows_given_up_ms) : 0;
+    uint64_t accepted_ms = atomic_load(&server->loss_accepted_ms);
+    self->lost_ms = given_up_ms > accepted_ms ? given_up_ms : accepted_ms;
     self->keeps_siblings = table->keeps_siblings;
     /* A write of another region can be read here only when it has arrived, which a cut delays without a limit. */
     bool is_apart = rf_regions_are_apart(&table->side[0].regions) ||
