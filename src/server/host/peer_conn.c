@@ -131,14 +131,6 @@ static uint32_t count_members(const struct rf_shard_host *host)
     return view == NULL ? 0 : view->ring->n_members;
 }
 
-static bool is_dead(const struct rf_link *link)
-{
-    const struct rf_view *view = rf_shard_view(link->host->shard);
-    uint16_t member = view == NULL ? RF_NO_MEMBER : rf_ring_by_node(view->ring, link->node);
-    return member != RF_NO_MEMBER && !rf_shard_alive(link->host->shard, member) &&
-           !rf_shard_is_unreachable(link->host->shard, member);
-}
-
 /* A handshake that is given up and begun again doubles the work of a peer that is merely busy. A node that is just starting does not
  * know the size of its cluster. */
 static bool is_overdue(const struct rf_link *link, uint64_t now_us)
@@ -279,14 +271,20 @@ void rf_link_end_dial(struct rf_link *link)
 /* @param wanted the lane of what is to be sent */
 static enum rf_dial_lane choose_lane(const struct rf_link *link, enum rf_dial_lane wanted)
 {
+    const struct rf_shard *shard = link->host->shard;
     if (wanted == RF_DIAL_URGENT || count_members(link->host) <= RF_SMALL_CLUSTER_MAX) {
         return RF_DIAL_URGENT;
     }
-    if (!link->was_seen && (link->was_overdue || is_dead(link))) {
-        return RF_DIAL_DOUBTFUL;
+    uint16_t member = rf_ring_by_node(rf_shard_view(shard)->ring, link->node);
+    bool     is_unreachable = member != RF_NO_MEMBER && rf_shard_is_unreachable(shard, member);
+    bool     is_dead = member != RF_NO_MEMBER && !rf_shard_alive(shard, member) && !is_unreachable;
+    /* Probes test a link that has broken. Unless they get through, clients' requests leave the member out. */
+    if (is_unreachable || (!is_dead && wanted == RF_DIAL_DOUBTFUL && link->failures != 0)) {
+        return link->was_overdue ? RF_DIAL_ROUTINE : RF_DIAL_URGENT;
     }
-    /* Without a link that has broken, the member would soon count as unreachable. */
-    return link->was_seen || link->failures != 0 ? RF_DIAL_ROUTINE : wanted;
+    return link->was_seen                 ? RF_DIAL_ROUTINE
+           : is_dead || link->was_overdue ? RF_DIAL_DOUBTFUL
+                                          : wanted;
 }
 
 void rf_link_dial(struct rf_link *link, const char *address, enum rf_dial_lane lane)
