@@ -90,9 +90,9 @@ PROFILES = """## When a node fails
 also ask a second node when the first is silent for 100 ms (`--late-after`). If no node can be reached, they end at once, unless `--tries` is given.
 `--deadline 2s` limits the whole command.
 
-* Updates and conditional writes get an idempotency key, once all members take one. A plain `put` or `del` gets one with several URLs, `RINGFORT_URLS` or `--tries`, but not with `--w`.
-  A key needs a majority of the replicas. If that is missing and the write has certainly not taken effect, the command sends it once more without a key.
-  A write without a key goes on to another node only if it has certainly not taken effect.
+* Updates and conditional writes get an idempotency key, once all members take one. A plain `put` or `del` gets one with several URLs or `--tries`, and then
+  needs a majority of the replicas; with `--w` it gets none. The nodes that stand in for `RINGFORT_URL` do not count as several URLs.
+  A write without a key goes on to them only if it has certainly not taken effect.
 * If a failed write may have taken effect, the command says so, and `-o json` prints `"write_outcome":"unknown"`. Repeat it with the `--idempotency-key` from
   the message.
 * `watch` and `changes` leave a node that hangs after about three seconds.

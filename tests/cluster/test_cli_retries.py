@@ -115,12 +115,6 @@ def test_all_nodes_from_the_environment(shared):
     assert code_of("ls", url=dead, urls=live) == code_of("ls", "--url", dead, url=dead) == code_of("hints", url=dead) == 69
 
 
-def test_nodes_that_stand_in_overtake_a_write(shared, hanging):
-    variables = {**environment(shared), "RINGFORT_URL": hanging.url, "RINGFORT_URLS": f"{hanging.url},{shared.nodes[1].url}"}
-    for words in (["put", "overtaken", "v"], ["del", "overtaken"]):
-        subprocess.run([BIN / "ringfort", *words, "--deadline", BEFORE_TIMEOUT], env=variables, check=True)
-
-
 def test_nodes_that_stand_in_do_not_raise_the_quorum():
     """A script that runs `dev env` has not asked for an idempotency key, which needs a majority."""
     with Cluster(2) as pair:

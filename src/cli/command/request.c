@@ -167,16 +167,6 @@ static bool refuses_key(const struct rf_http_result *result)
     return refuses;
 }
 
-/* A key needs a majority, which a put or delete does not need in every table. */
-static bool needs_no_key(const struct rf_http_call *call, const struct rf_http_result *result)
-{
-    json_t *problem = result->status == 503 || result->status == 504 ? rf_cli_parse(result) : NULL;
-    bool    lacks_replicas = json_object_get(problem, "required") != NULL;
-    json_decref(problem);
-    return lacks_replicas && call->if_match == NULL && call->if_none_match == NULL &&
-           strcmp(call->method, "PATCH") != 0;
-}
-
 int rf_cli_send_item(struct rf_cli *cli, const char *table, struct rf_http_call call,
                      bool makes_key, struct rf_http_result *result)
 {
@@ -200,9 +190,7 @@ int rf_cli_send_item(struct rf_cli *cli, const char *table, struct rf_http_call 
                                                                               : TRIES,
                                              .late_ms = cli->late_ms != 0 ? cli->late_ms : LATE_MS};
     bool is_answered = send_for_item(&client, &call);
-    if (call.idempotency_key == key &&
-        (refuses_key(&client.result) ||
-         (!client.is_in_doubt && needs_no_key(&call, &client.result)))) {
+    if (call.idempotency_key == key && refuses_key(&client.result)) {
         call.idempotency_key = NULL;
         is_answered = client.is_in_doubt || send_for_item(&client, &call);
     }

@@ -119,7 +119,7 @@ static int send_write(struct rf_cli *cli, const char *method, const char *target
                                 .if_match = options.if_match,
                                 .if_none_match = options.if_none_match};
     bool                has_condition = options.if_match != NULL || options.if_none_match != NULL;
-    bool                wants_retries = cli->n_urls + cli->n_spare_urls > 1 || cli->tries > 1;
+    bool                wants_retries = cli->n_urls > 1 || cli->tries > 1;
     return rf_cli_send_item(cli, has_condition ? NULL : table_name(), call,
                             has_condition || (wants_retries && options.w == 0), result);
 }
