@@ -129,7 +129,8 @@ EXIT_CODES = {
 }
 TYPES = {"TEXT": "text", "NAME": "name", "PATH": "path", "ADDRESS": "address", "INT": "number", "SIZE": "size", "TIME": "time",
          "RATE": "rate", "PERCENT": "percentage", "BOOL": "`true`, `false`", "ADDRESSES": "list of addresses", "VERSION": "`1`",
-         "ORIGINS": "list of origins", "NAMES": "list of names", "PATTERNS": "list of names, with `*` for any text", "SUBTREE": "nested YAML", "NONE_OR_MAP": "`none`, or a map"}
+         "ORIGINS": "list of origins", "NAMES": "list of names", "PATTERNS": "list of names, with `*` for any text",
+         "SUBTREE": "nested YAML", "NONE_OR_MAP": "`none`, or a map"}
 UNITS = {"SIZE": {"TiB": 1 << 40, "GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "B": 1},
          "RATE": {"GiB/s": 1 << 30, "MiB/s": 1 << 20, "KiB/s": 1 << 10, "B/s": 1},
          "TIME": {"d": 86_400_000, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1},

@@ -67,22 +67,26 @@ def test_every_route_with_items_leaves_a_line(cluster):
             assert [(line["op"], line.get("status")) for line in audit.lines_of(node, request, 2)] == [("admin_call", None), ("admin", "412")], name
 
 
+@pytest.mark.slow
 def test_the_lists_choose_the_tables(cluster):
     """An update returns the value, so either list gives it a line."""
     node = cluster.nodes[1]
     for table in ("default", "r_1", "w_1", "cards"):
         for method in ("PUT", "GET", "PATCH", "DELETE"):
             assert node.request(method, f"/api/v1/tables/{table}/items/chosen", json={"PUT": 1, "PATCH": INCR}.get(method)).ok
-    wanted = [("r_1", "get"), ("r_1", "update"), ("w_1", "put"), ("w_1", "update"), ("w_1", "delete"), *(("cards", op) for op in ("put", "get", "update", "delete"))]
+    wanted = [("r_1", "get"), ("r_1", "update"), ("w_1", "put"), ("w_1", "update"), ("w_1", "delete"),
+              *(("cards", op) for op in ("put", "get", "update", "delete"))]
     until(lambda: [(line["table"], line["op"]) for line in all_lines(node) if line.get("key") == "chosen"] == wanted, lambda: all_lines(node), 20)
 
 
+@pytest.mark.slow
 def test_batches_and_pages(cluster, tmp_path):
     node = cluster.nodes[0]
     operations = [{"op": "put", "key": f"page/{i}", "value": ""} for i in range(3)]
     operations += [{"op": "get", "key": "none"}, {"op": "get", "key": "k", "table": "default"}, {"op": "put", "key": "bad", "value": "", "ttl": -1}]
     lines = ask(node, "POST", "/api/v1/batch", count=5, json={"table": "cards", "operations": operations})
-    assert [(line["op"], line["key"], line["status"]) for line in lines] == [*(("put", f"page/{i}", "201") for i in range(3)), ("get", "none", "404"), ("put", "bad", "422")]
+    assert [(line["op"], line["key"], line["status"]) for line in lines] == [
+        *(("put", f"page/{i}", "201") for i in range(3)), ("get", "none", "404"), ("put", "bad", "422")]
     page = {**DEV, "table": "cards", "prefix": "page/", "items": "3", "status": "200"}
     assert ask(node, "GET", f"{CARDS}/items?prefix=page/") == ask(node, "GET", f"{CARDS}/items?prefix=page/&wait=1s") == [{**page, "op": "list"}]
     until(lambda: ask(node, "GET", f"{CARDS}/log?prefix=page/") == [{**page, "op": "log"}], "the log has the keys")
@@ -101,6 +105,7 @@ def test_batches_and_pages(cluster, tmp_path):
 
 
 @pytest.mark.bad_input
+@pytest.mark.slow
 def test_a_key_stays_one_line_of_text(cluster):
     """T6."""
     node = cluster.nodes[2]
@@ -112,15 +117,18 @@ def test_a_key_stays_one_line_of_text(cluster):
     assert all(line.isprintable() for line in (node.dir / "audit.log").read_text().split("\n"))
 
 
+@pytest.mark.slow
 def test_who_it_was_and_no_secret(cluster, tmp_path):
     """T6, and refusals in tables that are not audited."""
     node = cluster.nodes[0]
     set_role(node, "shop", ["cards"], ["read", "write"])
     request, headers = audit.traced()
     token = node.request("POST", "/admin/v1/tokens", json={"id": "shop-1", "role": "shop"}, headers=headers).json()["token"]
-    assert audit.lines_of(node, request, 2)[1] == {**DEV, "op": "admin", "method": "POST", "path": "/admin/v1/tokens", "made": "shop-1", "made_role": "shop", "status": "201"}
+    assert audit.lines_of(node, request, 2)[1] == {
+        **DEV, "op": "admin", "method": "POST", "path": "/admin/v1/tokens", "made": "shop-1", "made_role": "shop", "status": "201"}
     shop, known = Client(cluster, token), {"who": "shop-1", "role": "shop", "from": "127.0.0.1"}
-    assert ask(node, "PUT", f"{CARDS}/items/ann%2F1?ttl=31337", shop, data=SECRET) == [{**known, "op": "put", "table": "cards", "key": "ann/1", "status": "201"}]
+    assert ask(node, "PUT", f"{CARDS}/items/ann%2F1?ttl=31337", shop, data=SECRET) == [
+        {**known, "op": "put", "table": "cards", "key": "ann/1", "status": "201"}]
     assert ask(node, "GET", "/api/v1/item?key=k", shop) == [{**known, "op": "get", "table": "default", "key": "k", "status": "403"}]
     for path in ("/admin/v1/tokens", "/metrics", "/api/v1/ring"):
         (line,) = ask(node, "GET", path + "?table=default" * ("ring" in path), shop)
@@ -132,7 +140,8 @@ def test_who_it_was_and_no_secret(cluster, tmp_path):
     serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", certificate[0]], text=True).strip().partition("=")[2]
     assert ask(node, "GET", f"{CARDS}/items/ann%2F1", Client(cluster, cert=certificate))[0].items() >= {"who": "role:shop", "serial": serial}.items()
     cluster.cli("get", "--table", "cards", "ann/1", "--url", f"unix:{node.dir}/data/admin.sock")
-    until(lambda: any(line.items() >= {"who": f"uid:{os.geteuid()}", "from": "socket", "key": "ann/1"}.items() for line in all_lines(node)), "the socket's line", 20)
+    until(lambda: any(line.items() >= {"who": f"uid:{os.geteuid()}", "from": "socket", "key": "ann/1"}.items() for line in all_lines(node)),
+          "the socket's line", 20)
     text = (node.dir / "audit.log").read_text()
     assert not [secret for secret in (token, wrong, cluster.token, SECRET, "ttl=") if secret in text]
     assert (node.dir / "audit.log").stat().st_mode & 0o777 == 0o600
@@ -143,6 +152,7 @@ def test_who_it_was_and_no_secret(cluster, tmp_path):
     assert [line["who"] for line in map(audit.parse, found) if line["op"] == "get"] == ["role:shop", f"uid:{os.geteuid()}"]
 
 
+@pytest.mark.slow
 def test_an_update_that_is_refused_late(cluster):
     """It needs the right to read, too."""
     node = cluster.nodes[1]
@@ -151,6 +161,7 @@ def test_an_update_that_is_refused_late(cluster):
     assert line.items() >= {"who": "writer-1", "op": "update", "table": "default", "key": "k", "status": "403"}.items()
 
 
+@pytest.mark.slow
 def test_wrong_tokens_get_few_lines(cluster):
     """T4. None is lost from the count."""
     node, tries = cluster.nodes[2], 5000
@@ -164,7 +175,7 @@ def test_wrong_tokens_get_few_lines(cluster):
     assert sum(line["op"] in ("login", "refusals") for line in all_lines(node)[before:]) <= 11 * (time.monotonic() - began + 1)
 
 
-@pytest.mark.scenario
+@pytest.mark.slow
 def test_the_lines_equal_the_operations(cluster):
     """With batches, HTTP/2, updates that share a fold, clients that hang up, and a rotation."""
     node, file = cluster.nodes[1], cluster.nodes[1].dir / "audit.log"

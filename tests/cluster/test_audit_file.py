@@ -10,6 +10,7 @@ from harness.edge import one_node, start_fails
 from harness.preload import preloaded
 from harness.tables import make_table
 
+pytestmark = pytest.mark.slow
 SINGLE = "replication: {n: 1}"
 LONG = "k" * 2000
 # Writes to audit.log wait while the gate exists.
@@ -44,7 +45,8 @@ def write_until_refused(node, per_batch):
 
     def is_refused():
         batch = [f"{len(keys) + i}{LONG}" for i in range(per_batch)]
-        results = node.request("POST", "/api/v1/batch", json={"table": "cards", "operations": [{"op": "put", "key": key, "value": ""} for key in batch]}).json()["results"]
+        operations = [{"op": "put", "key": key, "value": ""} for key in batch]
+        results = node.request("POST", "/api/v1/batch", json={"table": "cards", "operations": operations}).json()["results"]
         keys.extend(key for key, result in zip(batch, results, strict=True) if result["status"] == 201)
         return results[-1]["body"].get("code") == "RF-AUDIT-BEHIND"
     until(is_refused, "the table is closed")
@@ -54,7 +56,8 @@ def write_until_refused(node, per_batch):
 def assert_only_audited_tables_are_closed(node, cause):
     """T2 and T3."""
     answer = node.put("refused", "", table="cards")
-    assert (answer.status_code, answer.json()["code"], answer.json()["write_outcome"]) == (503, "RF-AUDIT-BEHIND", "not_applied") and cause in answer.json()["detail"]
+    assert (answer.status_code, answer.json()["code"], answer.json()["write_outcome"]) == (503, "RF-AUDIT-BEHIND", "not_applied")
+    assert cause in answer.json()["detail"]
     assert node.get("k", table="cards").status_code == node.request("GET", "/api/v1/tables/cards/items").status_code == 503
     assert node.request("POST", "/admin/v1/flush").status_code == 503
     assert node.put("other", "").ok and node.get("other").ok

@@ -332,8 +332,15 @@ def test_a_loss_whose_acceptor_is_gone(cluster):
     """F11."""
     first, _, acceptor = cluster.nodes
     reader = following(cluster, "outlived")
-    assert acceptor.request("POST", "/admin/v1/repairs", json={"accept_loss": True}).ok
-    until(lambda: "lost_at" in first.request("GET", "/api/v1/tables/outlived/log").json(), "its partner knows", 20)
+    make_table(cluster, "single", "replication: {n: 1}")
+    acceptor.kill()
+    wipe(acceptor)
+    acceptor.start()
+
+    def is_known():
+        acceptor.request("POST", "/admin/v1/repairs", json={"accept_loss": True})
+        return "lost_at" in first.request("GET", "/api/v1/tables/outlived/log").json()
+    until(is_known, "its partner knows")
     acceptor.kill()
     first.sees("n1", "n2")
     assert reader.catch_up() == {} and reader.n_listings == 2

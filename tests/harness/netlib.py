@@ -194,7 +194,7 @@ class PartitionedCluster(NamespacedCluster):
             run(*inside(self.namespace(i), "nft",
                         "add table ip loss; flush table ip loss; "
                         "add chain ip loss input { type filter hook input priority 0; }; "
-                        f"add rule ip loss input ip saddr {{ {others} }} numgen random mod 100 < {percent} drop"))
+                        f"add rule ip loss input ip saddr {{ {others} }} numgen random mod 100 <= {percent - 1} drop"))
 
     def heal(self):
         for i in range(3):

@@ -130,7 +130,8 @@ def test_audit_log(machines):
     n1, (settings,) = machines[1], [text for text in blocks("docs/access.md", "yaml") if "audit:" in text]
     n1.run(f"cat >> /etc/ringfort/ringfort.yaml <<'END'\n{settings}END\nsystemctl reload ringfort")
     for _ in range(2):
-        until(lambda: "op=get" in n1.run("ringfort get --table cards ann/1 --url unix:/var/lib/ringfort/admin.sock; cat /var/log/ringfort/audit.log", code=None),
+        until(lambda: "op=get" in n1.run("ringfort get --table cards ann/1 --url unix:/var/lib/ringfort/admin.sock; cat /var/log/ringfort/audit.log",
+                                         code=None),
               "the read has its line")
         n1.run("sleep 1; logrotate --force /etc/logrotate.d/ringfort")
     n1.run("rm /var/log/ringfort/audit.log-*[0-9]")
