@@ -111,12 +111,16 @@ def test_lossy_links(net, clients, kinds):
 @pytest.mark.settings(PATIENT)
 def test_an_idle_link_outlasts_a_lost_probe(net):
     """The links on which the nodes have asked their seeds are idle. After half a minute the kernel probes them."""
-    def probe_is_near():
-        return re.search(r"timer:\(keepalive,(\d+ms|[12](\.\d+)?(ms|sec)),", run(*inside(net.namespace(0), "ss", "-tno")).stdout)
+    def sockets():
+        return run(*inside(net.namespace(0), "ss", "-tno")).stdout
 
-    until(probe_is_near, "a link is about to be probed")
+    def links():
+        return set(re.findall(r"(\S+\.1:\d+) +(\S+\.[23]:\d+)", sockets()))
+
+    until(lambda: re.search(r"timer:\(keepalive,(\d+ms|[12](\.\d+)?(ms|sec)),", sockets()), "a link is about to be probed")
+    before = links()
     net.lose(100)
     time.sleep(6)
     net.heal()
     settled(net)
-    assert not [line for node in net.nodes for line in node.log().splitlines() if "peer_link_down" in line]
+    assert before and before <= links()
