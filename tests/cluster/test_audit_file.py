@@ -147,6 +147,9 @@ def test_settings():
         until(lambda: "audit log: on at n1; off at n2  !" in cluster.ask(other, "status"), "status shows the way around")
         assert "none/audit.log" in reload({"audit.file": "none/audit.log"}, code=2)
         assert "audit.file" in cluster.cli("config", "check", config, check=False).stderr
+        node.configure({"audit.file": "data"})
+        assert "is a directory" in cluster.cli("config", "check", config, check=False).stderr
+        node.configure({"audit.file": "none/audit.log"})
         request, headers = audit.traced()
         node.request("GET", "/api/v1/item?key=k", headers=headers)
         assert audit.lines_of(node, request)[0]["op"] == "get"

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -135,9 +136,13 @@ static void check_plugin_dir(struct checking *checking)
 /* The file itself is left to the server, whose user must own it. */
 static void check_audit_dir(const struct rf_node_config *node, struct rf_problems *problems)
 {
-    char dir[RF_PATH_MAX + 1];
+    char        dir[RF_PATH_MAX + 1];
+    struct stat status;
     memcpy(dir, node->audit.file, sizeof(dir));
-    if (dir[0] != 0 && access(dirname(dir), F_OK) != 0 && errno != EACCES) {
+    if (stat(dir, &status) == 0 && S_ISDIR(status.st_mode)) {
+        rf_problem_of(problems, node->path, "audit.file",
+                      "%s is a directory; add the name of a file", dir);
+    } else if (dir[0] != 0 && access(dirname(dir), F_OK) != 0 && errno != EACCES) {
         rf_problem_of(problems, node->path, "audit.file", "the directory of %s does not exist",
                       node->audit.file);
     }
