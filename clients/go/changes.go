@@ -96,7 +96,7 @@ func (c *Client) Changes(ctx context.Context, options *ChangesOptions, each func
 
 // nextChanges repeats the request during an outage, and lets it prefer the node that has answered.
 func (c *Client) nextChanges(ctx context.Context, r *request, once bool) (*feedPage, error) {
-	for isStalled := false; ; isStalled = true {
+	for inOutage := false; ; inOutage = true {
 		var answer *response
 		err := c.meetMembers(ctx, r)
 		if err == nil {
@@ -121,7 +121,7 @@ func (c *Client) nextChanges(ctx context.Context, r *request, once bool) (*feedP
 		if !isOutage || (once && problem.Status != 429) {
 			return nil, err
 		}
-		if !isStalled {
+		if !inOutage {
 			log.Printf("the feed of %s waits: %v", c.table, err)
 		}
 		if err := sleep(ctx, randomBelow(outagePause)); err != nil {

@@ -27,20 +27,20 @@ function pageOf({ status, body, failed }) {
  * @returns {AsyncGenerator<Change, void>} */
 export async function* readFeed({ send, isClosed, warn, itemOf }, { table, prefix, cursor, follow, signal }) {
   const path = `/api/v1/tables/${encodeURIComponent(table)}/changes`;
-  let json = { cursor: String(cursor || "").trim() || undefined }, node = "", waitMs = 0, warning, isStalled = false;
+  let json = { cursor: String(cursor || "").trim() || undefined }, node = "", waitMs = 0, warning, inOutage = false;
   for (;;) {
     let page;
     try {
       const params = { prefix, wait: waitMs ? `${waitMs}ms` : undefined };
       const answer = await send({ method: "POST", path, params, json, waitMs, key: prefix, isOfFeed: true, signal }, node ? [node] : []);
-      [page, node, isStalled] = [pageOf(answer), answer.url, false];
+      [page, node, inOutage] = [pageOf(answer), answer.url, false];
     } catch (error) {
       if (!(error instanceof RingfortError) || isClosed()) throw error;
       // Until a node has answered, the URLs may be wrong. During an upgrade, the only nodes with the route may be down.
       const isOutage = node ? passes(error) || error.code === "RF-ROUTE-NOT-FOUND" : passes(error) && error.code;
       if (!isOutage || !(follow || error.status === 429)) throw error;
-      if (!isStalled) warn(`the feed of ${table} waits: ${error.message}`);
-      isStalled = true;
+      if (!inOutage) warn(`the feed of ${table} waits: ${error.message}`);
+      inOutage = true;
       await pause(Math.random() * OUTAGE_MS, signal);
       continue;
     }

@@ -204,6 +204,8 @@ def test_missing_logs_are_named(cluster):
     before_ms, answer = weak.opened()["time"], weak.step()
     assert weak.copy == items and (answer["time"], answer["caught_up"]) == (before_ms, False)
     assert answer["stalled"] and "the log of n3," in answer["warning"]
+    del answer["changes"]
+    assert weak.ask(**answer).status_code in (200, 503), "the last line of a stalled answer can be the next body, too"
     second.freeze()
     for reader in (usual, Reader(first, "usual")):
         answer = reader.ask(wait="999s")

@@ -42,7 +42,7 @@ class Feed:
         self._table, self._prefix, self._follows, self._routes, self._is_closed = table, prefix, follows, routes, is_closed
         self._cursor, self._wait_s, self._warning = str(cursor or "").strip(), 0, ""
         self._node = ""  # the URL that has answered last
-        self._is_stalled = self.has_ended = False
+        self._in_outage = self.has_ended = False
 
     def step(self) -> Steps[list[Change]]:
         """The next lines, if any."""
@@ -51,14 +51,14 @@ class Feed:
         except Error as error:
             if not self._outlasts(error):
                 raise
-            if not self._is_stalled:
+            if not self._in_outage:
                 LOG.warning("the feed of %s waits: %s", self._table, error)
-            self._is_stalled = True
+            self._in_outage = True
             yield Pause(random.uniform(0, OUTAGE_S))
             return []
         if page.get("warning", self._warning) != self._warning:
             LOG.warning("%s", _printable(page["warning"]))
-        self._cursor, self._warning, self._is_stalled = page["cursor"], page.get("warning", ""), False
+        self._cursor, self._warning, self._in_outage = page["cursor"], page.get("warning", ""), False
         if page["caught_up"]:
             self._wait_s, self.has_ended = WAIT_S, not self._follows
         lines = [_change(line) for line in page["changes"]]

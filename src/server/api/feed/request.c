@@ -12,8 +12,8 @@
 
 /* The members behind WAIT are those of an answer's last line, which may come back as it is. */
 enum { CURSOR, PREFIX, WAIT, N_PARAMETERS };
-static const char *const names[] = {"cursor",     "prefix",    "wait",   "time",
-                                    "in_listing", "caught_up", "source", "warning"};
+static const char *const names[] = {"cursor",    "prefix", "wait",    "time",   "in_listing",
+                                    "caught_up", "source", "warning", "stalled"};
 #define N_NAMES (sizeof(names) / sizeof(names[0]))
 
 static bool refuse(struct rf_item_request *item, enum rf_rc rc, const char *why)
