@@ -477,3 +477,19 @@ def test_a_node_is_down(world):
     world.all_use("away", "2")
     world.all_use("waits", "1")
     world.meet()
+
+
+@pytest.mark.slow
+def test_a_node_hangs(world):
+    """The node still counts as alive when the reload begins."""
+    world.install("hung", world.conflict("hung", "1"))
+    world.define("hung", merging("hung"))
+    world.install("hung", world.conflict("hung", "2"))
+    world.nodes[3].freeze()
+    try:
+        assert "n4: down" in world.reload("hung")
+    finally:
+        world.nodes[3].thaw()
+    world.meet()
+    assert "n4: reloaded" in world.reload("hung")
+    world.all_use("hung", "2")

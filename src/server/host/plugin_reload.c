@@ -251,7 +251,6 @@ static bool list_nodes(struct rf_control_host *host, struct rf_plugin_reload *re
         if (member->node != reload->nodes[0].node && member->state != RF_MEMBER_LEFT) {
             struct rf_reload_node *node = &reload->nodes[reload->n_nodes++];
             node->node = member->node;
-            node->down = !rf_control_alive(host->control, i);
             memcpy(node->name, member->name, sizeof(node->name));
         }
     }
@@ -320,16 +319,26 @@ static void check_here(struct rf_control_host *host, struct rf_plugin_reload *re
         plan_moves(host, reload, &trial);
     }
     /* Two versions that agree today may differ for a later ring, so no member is left behind with the former one. */
-    for (uint32_t i = 0; places && (self->answer.changes || reload->plan != NULL) &&
-                         i < reload->n_nodes && reload->base.rc == RF_OK;
-         i++) {
-        if (reload->nodes[i].down) {
+    reload->needs_all = places && (self->answer.changes || reload->plan != NULL);
+    rf_plugin_trial_fini(&trial);
+}
+
+/* Also called during the check, since a member that hangs counts as alive for its first seconds. */
+static void leave_out_dead(const struct rf_control_host *host, struct rf_plugin_reload *reload)
+{
+    for (uint32_t i = 1; i < reload->n_nodes && reload->base.rc == RF_OK; i++) {
+        struct rf_reload_node *node = &reload->nodes[i];
+        if (rf_control_has_alive(host->control, node->node)) {
+            continue;
+        }
+        node->down = true;
+        node->awaited = false;
+        if (reload->needs_all) {
             refuse(reload, RF_CONFLICT,
                    "%s is down, and all nodes must place alike: start it or remove it first",
-                   reload->nodes[i].name);
+                   node->name);
         }
     }
-    rf_plugin_trial_fini(&trial);
 }
 
 static void begin_round(struct rf_control_host *host, struct rf_plugin_reload *reload)
@@ -454,6 +463,7 @@ bool rf_plugin_reload_run(struct rf_task *task, struct rf_thread *thread)
         return true;
     }
     check_here(host, reload);
+    leave_out_dead(host, reload);
     if (reload->base.rc == RF_OK) {
         begin_round(host, reload);
     }
@@ -489,9 +499,13 @@ void rf_plugin_reload_take(struct rf_control_host *host, const struct rf_message
 
 void rf_plugin_reload_tick(struct rf_control_host *host)
 {
-    if (host->reloads.running != NULL) {
-        send_questions(host, host->reloads.running);
-        go_on(host, host->reloads.running);
+    struct rf_plugin_reload *reload = host->reloads.running;
+    if (reload != NULL) {
+        if (!reload->taking) {
+            leave_out_dead(host, reload);
+        }
+        send_questions(host, reload);
+        go_on(host, reload);
     }
     rf_versions_sweep(&host->base.server->catalog);
 }

@@ -40,6 +40,7 @@ struct rf_plugin_reload {
     /* Private to plugin_reload.c. */
     struct rf_topology_change change;
     uint64_t                  round, until_us;
+    bool                      needs_all; /* a member that is down ends the reload */
 };
 
 struct rf_plugin_reloads {
