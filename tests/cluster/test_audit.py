@@ -9,13 +9,14 @@ import time
 
 import httpx
 import pytest
-from harness import audit
+from harness import audit, clients
 from harness.backups import backup
-from harness.cluster import Cluster, each, until
+from harness.cluster import ROOT, Cluster, each, until
 from harness.edge import Raw, make_cert, options
 from harness.manual import scripts
 from harness.plugins import take_plugins
 from harness.rights import Client, make_token, set_role
+from harness.shipped import client_of
 from harness.tables import make_table
 
 CARDS = "/api/v1/tables/cards"
@@ -211,9 +212,17 @@ def test_the_lines_equal_the_operations(cluster):
     audit.assert_no_gaps(audit.read(file.with_suffix(".1"), file))
 
 
+def refuse_lines(node):
+    """Gives the node one thread, and a file that is always full."""
+    node.stop()
+    node.configure({"audit.file": "/dev/full", "node.threads": 1})
+    node.start()
+    node.wait_log("audit_behind")
+
+
 @pytest.mark.slow
 def test_a_relayed_request():
-    """T8."""
+    """T8. A node that cannot write its own line passes nothing on (T2)."""
     with Cluster(settings=audit.SETTINGS) as cluster:
         first = cluster.nodes[2]
         take_plugins(first, "conflict-siblings")
@@ -227,3 +236,33 @@ def test_a_relayed_request():
             assert audit.lines_of(first, request) == [{**DEV, **subject, "to": performer.name, "status": str(answer.status_code)}]
             assert audit.lines_of(performer, request, len(keys)) == [
                 {"who": "dev", "role": "admin", "via": "n3", "op": "put", "table": "cards", "key": key, "status": "201"} for key in keys]
+        make_table(cluster, "notes", "conflict: {plugin: conflict-siblings}")
+        refuse_lines(first)
+        operations = [{"op": "put", "table": table, "key": "d", "value": ""} for table in ("notes", "cards")]
+        results = first.request("POST", "/api/v1/batch", json={"operations": operations}).json()["results"]
+        assert results[1]["body"].get("code") == "RF-AUDIT-BEHIND"
+        assert performer.get("d", table="cards", consistency="strong").status_code == 404
+
+
+@pytest.mark.slow
+def test_a_client_passes_bad_nodes():
+    """One of five nodes hangs, and one cannot write its log. Each call of the shipped client succeeds, and has a line on another node."""
+    with Cluster(5, audit.SETTINGS) as cluster:
+        make_table(cluster, "cards")
+        frozen, full, *others = cluster.nodes
+        refuse_lines(full)
+        keys = [f"k{i}" for i in range(20)]
+        frozen.freeze()
+        try:
+            with client_of(ROOT).Client(**clients.options(cluster, table="cards", route=True)) as store:
+                for key in keys:
+                    store.put(key, "1")
+                    assert (store.incr(key), store.get(key, "strong").value) == (2, b"2")
+        finally:
+            frozen.thaw()
+
+        def missing():
+            lines = audit.read(*(node.dir / "audit.log" for node in others))
+            found = {(line["op"], line.get("key")) for line in lines if line.get("status") in ("200", "201")}
+            return {(op, key) for op in ("put", "update", "get") for key in keys} - found
+        until(lambda: not missing(), missing)

@@ -1,11 +1,10 @@
 """The file of the audit log: its settings, and disks that are full or hang. src/server/http/README.md numbers the rules."""
-import contextlib
 import os
-import subprocess
 
 import pytest
 from harness import audit
 from harness.cluster import Cluster, until
+from harness.disks import small_disk
 from harness.edge import one_node, start_fails
 from harness.preload import preloaded
 from harness.tables import make_table
@@ -70,34 +69,29 @@ def written(lines):
     return [line["key"] for line in lines if line["op"] == "put"]
 
 
-@contextlib.contextmanager
-def small_disk(folder):
-    """Yields a function that fills it, and one that makes room."""
-    if os.geteuid() != 0 or subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", folder], check=False).returncode != 0:
-        pytest.skip("needs root to mount a small disk")
-    try:
-        yield lambda: (folder / "ballast").write_bytes(bytes(os.statvfs(folder).f_bavail * os.statvfs(folder).f_bsize - 8192)), (folder / "ballast").unlink
-    finally:
-        subprocess.run(["umount", "--lazy", folder], check=True)
+def fill(folder):
+    """Leaves room for a few lines."""
+    disk = os.statvfs(folder)
+    (folder / "ballast").write_bytes(bytes(disk.f_bavail * disk.f_bsize - 8192))
 
 
 def test_a_full_disk(tmp_path):
     """T2 and T7: no line is missing or cut, also if the node is stopped before there is room."""
     file = tmp_path / "audit.log"
-    with small_disk(tmp_path) as (fill, make_room), one_node({**audit.SETTINGS, "audit.file": file, "node.threads": 1}) as cluster:
+    with small_disk(tmp_path, "1m"), one_node({**audit.SETTINGS, "audit.file": file, "node.threads": 1}) as cluster:
         (node,) = cluster.nodes
         make_table(cluster, "cards", SINGLE)
-        fill()
+        fill(tmp_path)
         keys = write_until_refused(node, 1)
         assert_only_audited_tables_are_closed(node, "no space left")
         assert file.read_bytes().endswith(b"\n") and len(written(audit.read(file))) < len(keys)
-        make_room()
+        (tmp_path / "ballast").unlink()
         until(lambda: written(audit.read(file)) == keys and problems(node) == [], "the lines have come")
         assert node.get("refused", table="cards").status_code == 404
-        fill()
+        fill(tmp_path)
         keys += write_until_refused(node, 1)
         node.stop()
-        make_room()
+        (tmp_path / "ballast").unlink()
         node.start()
         lines = audit.read(file)
         assert written(lines) == keys and "stop" in [line["op"] for line in lines] and not (node.dir / "data/audit-unwritten.log").exists()
