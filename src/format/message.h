@@ -106,6 +106,7 @@ struct rf_message {
     uint32_t sent_ms;     /* the sender's monotonic clock, modulo 2^32 */
     uint32_t waited_ms;   /* not sent: since then, by the receiver's host (core/lag.h) */
     bool     is_optional; /* not sent: nobody waits for it, so a crowded link drops it first */
+    bool     is_urgent;   /* not sent: a stream waits for it, so a missing link is dialed at once */
     uint64_t table;
     uint64_t layout;  /* struct rf_table: how the requester places the table */
     bool     traced;  /* WRITE, UPDATE, READ: the answer is to contain what the store touched */

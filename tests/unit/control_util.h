@@ -42,6 +42,7 @@ struct cluster {
     uint64_t         raised[MACHINES];    /* generation that it must exceed; 0: none */
     uint32_t         n_storage;           /* messages to the shards about a node's storage */
     uint32_t         n_moved;             /* messages to a host about a member's new address */
+    uint32_t         n_urgent;            /* messages whose link is to be dialed at once */
     uint64_t         state_hlc[MACHINES]; /* version of the last stored state */
     struct rf_effect list[RF_EFFECTS_MIN];
     /* Carries out STORE and PUBLISH in place of this file; NULL: they do nothing. */
@@ -137,6 +138,7 @@ static inline void post(struct cluster *cluster, uint32_t from, uint32_t to,
 {
     assert_true(cluster->n < QUEUE_MAX);
     uint32_t at = (cluster->first + cluster->n++) % QUEUE_MAX;
+    cluster->n_urgent += message->is_urgent;
     cluster->queue[at].to = to;
     cluster->queue[at].from = from;
     cluster->queue[at].frame = rf_message_frame(message);

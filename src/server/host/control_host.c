@@ -47,11 +47,13 @@ static const char *keep_address(struct rf_control_host *host, const char *addres
 }
 
 /* An operator waits for changes of the map and of plugins, and clients for their share of a rate. */
-static enum rf_dial_lane lane_of(enum rf_message_kind kind)
+static enum rf_dial_lane lane_of(const struct rf_message *message)
 {
-    return kind == RF_MSG_MAP || kind == RF_MSG_RELOAD || kind == RF_MSG_RATE ? RF_DIAL_URGENT
-           : kind == RF_MSG_PROBE                                             ? RF_DIAL_DOUBTFUL
-                                                                              : RF_DIAL_ROUTINE;
+    enum rf_message_kind kind = message->kind;
+    if (message->is_urgent || kind == RF_MSG_MAP || kind == RF_MSG_RELOAD || kind == RF_MSG_RATE) {
+        return RF_DIAL_URGENT;
+    }
+    return kind == RF_MSG_PROBE ? RF_DIAL_DOUBTFUL : RF_DIAL_ROUTINE;
 }
 
 static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_kind kind,
@@ -65,7 +67,7 @@ static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_k
                       .link = effect->as.message.link,
                       .blob = blob,
                       .text = effect->text,
-                      .lane = lane_of(effect->as.message.kind)},
+                      .lane = lane_of(&effect->as.message)},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);

@@ -9,7 +9,7 @@
 /* The most pressing one first. No lane holds up another. */
 enum rf_dial_lane {
     RF_DIAL_URGENT,   /* somebody waits for the link */
-    RF_DIAL_ROUTINE,  /* gossip, repair and streaming */
+    RF_DIAL_ROUTINE,  /* gossip and repair */
     RF_DIAL_DOUBTFUL, /* the member is being probed or counts as dead, so it may never answer */
     RF_DIAL_LANES,
 };

@@ -330,6 +330,7 @@ void rf_compare_ask(struct rf_control *control, struct rf_compare *compare,
     compare->request_id = rf_survey_tag(&compare->survey, 0);
     rf_witness_stamp(control, message);
     message->request_id = compare->request_id;
+    message->is_urgent = compare != &control->repair.own;
     compare->overtaken_us = 0;
     compare->initiator.answered = answered;
     compare->due_us = control->now.mono_us + compare->initiator.timeout_us;

@@ -11,6 +11,7 @@
 static bool     changed[NODES]; /* the node has a new map, and no view of it yet */
 static uint64_t take_us;        /* how long a store needs for rows of a partner */
 static bool     loses_ranges;   /* stores do not answer yet what ranges they got */
+static uint64_t unfilled;       /* an owner that has missed a restore; 0: none */
 
 static void move_host(struct cluster *cluster, uint32_t node, const struct rf_effect *effect)
 {
@@ -30,6 +31,11 @@ static void give_view(struct bench *bench, uint32_t node)
 {
     changed[node] = false;
     build_view(bench, bench->cluster.controls[node]);
+    if (unfilled != 0) {
+        bench->view->map_epoch = 0; /* the view is of no map, so the owner stays unfilled */
+        bench->view->tables[0].unfilled = rf_blob_new(sizeof(unfilled));
+        rf_store_le(bench->view->tables[0].unfilled->data, unfilled, sizeof(unfilled));
+    }
     struct rf_event event = {.kind = RF_EV_VIEW, .as.view = bench->view};
     step(&bench->cluster, node, &event);
 }
@@ -802,6 +808,37 @@ static void changed_tables_are_copied(void **state)
     }
 }
 
+/* U6 of core/control/streaming/README.md. */
+static void a_step_waits_for_an_unfilled_owner(void **state)
+{
+    (void)state;
+    unfilled = node_id(1);
+    struct bench *bench = begin(3);
+    leave(bench, 3);
+    bool has_ended = pass(bench, 30);
+    unfilled = 0;
+    assert_false(has_ended);
+    for (uint32_t node = 0; node < NODES; node++) {
+        give_view(bench, node);
+    }
+    assert_true(pass(bench, 30));
+    stop(bench);
+}
+
+/* In a large cluster, the dials for comparisons are paced, and those for streams are not. */
+static void only_streams_are_urgent(void **state)
+{
+    (void)state;
+    struct bench *bench = begin(3);
+    seconds(bench, 20);
+    assert_int_not_equal(0, oldest_equal_ms(bench, 0));
+    assert_int_equal(0, bench->cluster.n_urgent);
+    leave(bench, 3);
+    assert_true(pass(bench, 30));
+    assert_int_not_equal(0, bench->cluster.n_urgent);
+    stop(bench);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -825,6 +862,8 @@ int main(void)
         cmocka_unit_test(strangers_are_answered),
         cmocka_unit_test(maps_follow_each_other),
         cmocka_unit_test(changed_tables_are_copied),
+        cmocka_unit_test(a_step_waits_for_an_unfilled_owner),
+        cmocka_unit_test(only_streams_are_urgent),
     };
     return cmocka_run_group_tests_name("move", tests, NULL, NULL);
 }
