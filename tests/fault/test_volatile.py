@@ -144,8 +144,17 @@ def test_a_table_that_is_larger_than_the_free_disk():
         cluster.settle()
         fill_memory(cluster, items)
         wait_healthy(cluster)
-        disk, ballast = os.statvfs(node.dir / "data"), node.dir / "data/ballast"
-        ballast.write_bytes(bytes(disk.f_bavail * disk.f_frsize - (2 << 20)))
+        ballast = node.dir / "data/ballast"
+
+        def stays_full():
+            """A node whose disk fills deletes the segments of its log that it can do without, so the ballast may have to grow again."""
+            is_reported = any(problem["code"] == "no_room_to_save" for problem in health(cluster.nodes[1])["problems"])
+            disk = os.statvfs(ballast.parent)
+            room = max(0, disk.f_bavail * disk.f_frsize - (2 << 20))
+            with ballast.open("ab") as file:
+                file.write(bytes(room))
+            return is_reported and not room
+        until(stays_full, "the disk stays full")
         wait_problem(cluster.nodes[1], "no_room_to_save", nodes=["n1"], tables=["t"])
         process.send_signal(signal.SIGTERM)
         assert process.wait(120) == 3 and "event=rows_not_saved table=t" in node.log()
