@@ -274,6 +274,7 @@ def test_shipped_policies_beside_an_engine(world):
     assert first.request("DELETE", "/admin/v1/tables/kept").ok
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rounds", [20, pytest.param(400, marks=pytest.mark.large)])
 def test_many_reloads(world, rounds):
     """Former versions are unloaded. One that cannot be is never taken for a later one."""
