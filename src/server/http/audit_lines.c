@@ -29,8 +29,8 @@ static const struct {
     [RF_AUDIT_CHANGES] = {"changes", RF_MAY_READ, .reads = true},
     [RF_AUDIT_LOG] = {"log", RF_MAY_READ, .reads = true},
     [RF_AUDIT_STATS] = {"stats", RF_MAY_READ, .reads = true},
-    [RF_AUDIT_BACKUP] = {"backup", RF_MAY_BACKUP},
-    [RF_AUDIT_RESTORE] = {"restore", RF_MAY_ADMIN},
+    [RF_AUDIT_BACKUP] = {"backup", .needs = RF_MAY_BACKUP},
+    [RF_AUDIT_RESTORE] = {"restore", .needs = RF_MAY_ADMIN},
 };
 
 struct note {
