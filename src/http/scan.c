@@ -29,7 +29,9 @@ bool rf_scan_take(struct rf_scan *scan, uint8_t wanted)
         rf_scan_blanks(scan);
     }
     bool found = scan->at < scan->end && *scan->at == wanted;
-    scan->at += found;
+    if (found) { /* an empty text may be NULL, to which C lets nobody add even 0 */
+        scan->at++;
+    }
     return found;
 }
 
