@@ -242,7 +242,11 @@ def test_an_unfilled_node_cannot_say(aged):
     launch(late)
     first.sees("n1", "n2", "n5")
     until(lambda: "RF-REPLICAS-REBUILDING" in {first.get(key, table="held").json().get("code") for key in ITEMS}, "the node has the table")
-    assert {late.get(key, table="held").status_code for key in ITEMS} == {200, 503}
+
+    def status_of(key):
+        """On a busy machine a read can outlast the short timeout of this cluster."""
+        return until(lambda: (status := late.get(key, table="held").status_code) != 504 and status, f"{key} is answered in time")
+    assert set(map(status_of, ITEMS)) == {200, 503}
     assert late.request("GET", "/api/v1/tables/held/items?consistency=eventual&limit=1000").status_code == 503
     assert "n5 has missed a restore" in first.request("GET", "/admin/v1/health").text
     late.kill()

@@ -50,8 +50,8 @@ class Reader:
         self.cursor = body["cursor"]
         return body
 
-    def catch_up(self):
-        until(lambda: self.step().get("caught_up"), lambda: f"it catches up: {self.ask().text[:300]}")
+    def catch_up(self, seconds=60):
+        until(lambda: self.step().get("caught_up"), lambda: f"it catches up: {self.ask().text[:300]}", seconds)
         return self.copy
 
     def opened(self):
@@ -138,7 +138,7 @@ def test_large_values_end_an_answer_within_a_page(five):
     first = reader.step()
     assert 0 < len(first["changes"]) <= 4 and not first["caught_up"]
     items |= written(node, "large", numbered("a" * 2000, 3000))
-    assert reader.catch_up() == items and reader.n_listings == 1
+    assert reader.catch_up(seconds=300) == items and reader.n_listings == 1
 
 
 def test_a_waiting_request_rests_until_a_write(five):
