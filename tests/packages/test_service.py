@@ -129,10 +129,11 @@ def test_audit_log(machines):
     """The manual's settings work within the unit's restrictions, and its command finds a read in a file that logrotate has packed."""
     n1, (settings,) = machines[1], [text for text in blocks("docs/access.md", "yaml") if "audit:" in text]
     n1.run(f"cat >> /etc/ringfort/ringfort.yaml <<'END'\n{settings}END\nsystemctl reload ringfort")
+    apply_table(machines[0], "cards", "default_consistency: strong")
+    machines[0].run("ringfort put --table cards ann/1 4111", "alice")
+    read = "ringfort get --table cards ann/1 --url unix:/var/lib/ringfort/admin.sock"
     for _ in range(2):
-        until(lambda: "op=get" in n1.run("ringfort get --table cards ann/1 --url unix:/var/lib/ringfort/admin.sock; cat /var/log/ringfort/audit.log",
-                                         code=None),
-              "the read has its line")
+        until(lambda: "op=get" in n1.run(f"{read}; cat /var/log/ringfort/audit.log", code=None), "the read has its line")
         n1.run("sleep 1; logrotate --force /etc/logrotate.d/ringfort")
     n1.run("rm /var/log/ringfort/audit.log-*[0-9]")
     assert 'who="uid:0"' in n1.run(block("zcat", "docs/access.md").replace("yesterday", "today"))
