@@ -200,7 +200,9 @@ static void begin_round(struct rf_feed *feed, bool seeks_end)
     round->table = rf_view_table_by_id(round->view, feed->table);
     if (round->table == NULL || round->table->side[0].serving == NULL ||
         atomic_load(&feed->host->base.server->left)) {
-        rf_feed_answer(feed); /* the next request learns why */
+        /* The next request learns why. A cursor that has noted a loss or new rights must not leave without its listing. */
+        feed->rc = seeks_end ? RF_QUORUM_UNAVAILABLE : feed->rc;
+        rf_feed_answer(feed);
         return;
     }
     round->seeks_end =
