@@ -67,6 +67,7 @@ struct bench {
     uint32_t overwrite;   /* a tenth of so many items is written again after each scan for sums */
     uint32_t overwritten; /* ids of earlier versions that a scan lists with that of each row */
     uint32_t row_bytes;   /* that a scan reads from files for each row; 0: all rows are in memory */
+    uint32_t lost_cuts;   /* so many scans for the sums of a cut span meet a brief loss */
     uint32_t lose;        /* after so many messages one is lost; 0: none */
     bool     loses_ranges; /* the stores answer no RF_STORE_SET_RANGES */
     bool     holds_rows;   /* the next message with rows stays in `held` */
@@ -213,8 +214,11 @@ static inline void scan(struct bench *bench, struct store *store, const struct r
         }
     }
     bool any_lost = false;
+    bool is_cut_lost =
+        op->as.scan.gather == RF_GATHER_SUMS && n_spans == 16 && bench->lost_cuts != 0;
+    bench->lost_cuts -= is_cut_lost;
     for (uint32_t i = 0; i < n_spans; i++) {
-        bool lost = is_lost(store, op, rf_span_at(op->as.scan.spans, i));
+        bool lost = is_cut_lost || is_lost(store, op, rf_span_at(op->as.scan.spans, i));
         any_lost = any_lost || lost;
         if (op->as.scan.gather == RF_GATHER_SUMS) {
             rf_sum_encode(buf, lost ? (struct rf_sum){RF_SUM_LOST, 0} : sums[i]);

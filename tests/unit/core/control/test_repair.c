@@ -221,6 +221,22 @@ static void a_hot_key_fills_a_list(void **state)
     stop(bench);
 }
 
+/* The node that asks loses rows while it cuts a span, and has them again before it lists ids. The mark of the loss is no number of rows. */
+static void a_loss_begins_and_ends_within_a_comparison(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    bench->overwritten = RF_COMPARE_IDS_MAX / 2;
+    bench->lost_cuts = 1;
+    for (uint32_t i = 0; i < 100; i++) {
+        write_item(bench, i, 1, 10);
+    }
+    seconds(bench, 30);
+    assert_int_equal(0, bench->lost_cuts);
+    assert_int_equal(0, count_differences(bench));
+    stop(bench);
+}
+
 /* A2: a row with an old version, which reaches one replica long after its range was compared, reaches the others. */
 static void late_rows_are_found(void **state)
 {
@@ -908,6 +924,7 @@ int main(void)
         cmocka_unit_test(equal_replicas_send_nothing),
         cmocka_unit_test(overwritten_keys_do_not_stop_marks),
         cmocka_unit_test(a_hot_key_fills_a_list),
+        cmocka_unit_test(a_loss_begins_and_ends_within_a_comparison),
         cmocka_unit_test(late_rows_are_found),
         cmocka_unit_test(clock_ahead_raises_no_mark),
         cmocka_unit_test(many_and_large_rows),
