@@ -133,6 +133,7 @@ def test_memory_over_restarts():
         cluster.restart()
         assert until(lambda: listed(first), "a listing") == ITEMS
         settle(cluster)
+        until(lambda: not stats(first)["files"], "the rows that the stop has saved are in the engine alone", 120)
         rows = until(lambda: flush(first) or stats(first)["engine"]["rows"], "the engine has counted its rows")
         first.kill()
         first.start()

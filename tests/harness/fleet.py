@@ -153,9 +153,12 @@ class Fleet:
                 time.sleep(min(1, len(self.nodes) / 100))
 
     def settle(self):
-        """Until all nodes that run are ready, and count just as many as alive."""
+        """Until all nodes that run are ready, and count just as many as alive. A node that has ended may first count as unreachable."""
+        def knows_who_is_up(node):
+            health = node.json("/admin/v1/health")
+            return health.get("nodes_up") == len(self.running()) and all(problem["code"] != "node_unreachable" for problem in health["problems"])
         self.wait(lambda node: node.json("/health/ready").get("status") == "ready", "is ready")
-        self.wait(lambda node: node.json("/admin/v1/health").get("nodes_up") == len(self.running()), "knows who is up")
+        self.wait(knows_who_is_up, "knows who is up")
 
     def wait_for_owners(self):
         """Until all nodes that run own data, and none moves."""
