@@ -43,14 +43,15 @@ static void end_patch(struct rf_fold_queue *queue, struct rf_patch *before, stru
     queue->on_end(queue->user, patch);
 }
 
-static void fail_first(struct rf_fold_queue *queue, const struct rf_reply *reply)
+static void fail_patch(struct rf_fold_queue *queue, struct rf_patch *before,
+                       const struct rf_reply *reply)
 {
-    const struct rf_patch *patch = queue->first;
+    const struct rf_patch *patch = before == NULL ? queue->first : before->next;
     bool       is_unknown = patch->is_in_doubt || (reply->outcome_unknown && patch->has_changed);
     enum rf_rc rc = is_unknown               ? RF_REPLICA_TIMEOUT
                     : reply->outcome_unknown ? RF_QUORUM_UNAVAILABLE
                                              : reply->rc;
-    end_patch(queue, NULL,
+    end_patch(queue, before,
               (struct rf_reply){.rc = rc,
                                 .outcome_unknown = is_unknown,
                                 .acked = reply->acked,
@@ -67,11 +68,25 @@ void rf_fold_cancel(struct rf_fold_queue *queue)
 
 /* ---- The end of a fold ---- */
 
-/* After a write with an unknown outcome nothing is repeated: the next agreement may complete it, and a patch without a key would count twice. */
 static void fail_fold(struct rf_fold_queue *queue, const struct rf_reply *reply)
 {
     for (; queue->n_folded != 0; queue->n_folded--) {
-        fail_first(queue, reply);
+        fail_patch(queue, NULL, reply);
+    }
+}
+
+/* The next agreement may complete a write with an unknown outcome, so a patch without a key would count twice. The others will run anew. */
+static void fail_keyless(struct rf_fold_queue *queue, const struct rf_reply *reply)
+{
+    struct rf_patch *before = NULL;
+    for (; queue->n_folded != 0; queue->n_folded--) {
+        struct rf_patch *patch = before == NULL ? queue->first : before->next;
+        if (has_key(patch)) {
+            patch->is_in_doubt = patch->is_in_doubt || patch->has_changed;
+            before = patch;
+        } else {
+            fail_patch(queue, before, reply);
+        }
     }
 }
 
@@ -83,7 +98,7 @@ static void end_fold(struct rf_fold_queue *queue, const struct rf_reply *reply)
         .row = {.version = reply->row.version, .expiry_ms = reply->row.expiry_ms}};
     for (; queue->n_folded != 0; queue->n_folded--) {
         if (queue->first->is_in_doubt && !rf_completion_keeps(queue->first->answer.rc)) {
-            fail_first(queue, &written);
+            fail_patch(queue, NULL, &written);
         } else {
             end_patch(queue, NULL, written);
         }
@@ -110,12 +125,16 @@ static void end_completed(struct rf_fold_queue *queue, const struct rf_row *comp
 }
 
 /* All answers of a fold wait for its write, also the refusals: they may rest on a change that is never stored. */
-static void on_written(struct rf_fold_queue *queue, const struct rf_reply *reply)
+static void on_written(struct rf_fold_queue *queue, struct rf_time now,
+                       const struct rf_reply *reply)
 {
+    bool has_time = now.mono_us - queue->first->since_us < queue->patience_us;
     if (reply->rc == RF_OK) {
         end_fold(queue, reply);
     } else if (reply->rc == RF_PRECONDITION_FAILED) {
         end_completed(queue, &reply->row);
+    } else if (reply->outcome_unknown && !queue->is_repeatable && has_time) {
+        fail_keyless(queue, reply); /* with keys alone, an overtaken write would have lost */
     } else {
         fail_fold(queue, reply);
     }
@@ -221,6 +240,7 @@ static bool on_read(struct rf_fold_queue *queue, const struct rf_table *table, s
     } else if (make_write(&queue->first->request, &fold, ret_op)) {
         rf_op_follow(ret_op, &reply->row, exists);
         queue->is_writing = true;
+        queue->is_repeatable = fold.is_repeatable;
     } else {
         fail_fold(queue, &(struct rf_reply){.rc = RF_NO_MEMORY});
     }
@@ -234,7 +254,7 @@ static bool begin_fold(struct rf_fold_queue *queue, struct rf_time now, struct r
 {
     queue->is_writing = false;
     while (queue->first != NULL && now.mono_us - queue->first->since_us > queue->patience_us) {
-        fail_first(queue, &(struct rf_reply){.rc = RF_OVERLOADED});
+        fail_patch(queue, NULL, &(struct rf_reply){.rc = RF_OVERLOADED});
     }
     if (queue->first == NULL) {
         return false;
@@ -251,7 +271,7 @@ bool rf_fold_next(struct rf_fold_queue *queue, const struct rf_table *table, str
     /* Only a node that was suspended gets so late. The keys of its patches may be forgotten by now. */
     bool is_stale = now.mono_us - queue->first->since_us > 3 * queue->patience_us;
     if (reply != NULL && queue->is_writing) {
-        on_written(queue, reply);
+        on_written(queue, now, reply);
     } else if (reply != NULL && !is_stale && on_read(queue, table, now, reply, ret_op)) {
         return true;
     }

@@ -45,6 +45,7 @@ struct rf_fold_queue {
     uint32_t         n;
     uint32_t n_folded; /* from the first one on: those that the operation under way is for */
     bool     is_writing;
+    bool     is_repeatable; /* every change of that write has a key */
 };
 
 /* Sets the outcome. @param blob in which the value lies; the patch takes a reference */

@@ -217,6 +217,28 @@ static void a_plain_write_is_not_undone_much_later(void **state)
     assert_int_equal(6, update(bench, 1, 1));
 }
 
+/* Rivals can keep a coordinator from learning that its fold has won. Only the update without a key cannot run anew. */
+static void a_key_outlasts_an_overtaken_fold(void **state)
+{
+    struct bench    *bench = *state;
+    struct rf_patch *lone = send_try(bench, 0, 1);
+    struct rf_patch *before = send_try(bench, 0, 2);
+    struct rf_patch *keyless = send_try(bench, 0, 0);
+    struct rf_patch *behind = send_try(bench, 0, 3);
+    for (; !queues[0].is_writing || lone->apply != NULL; n_handled++) {
+        pass(bench, 10);
+        assert_true(n_handled < bench->n_replies);
+        go_on(bench, 0, &bench->replies[n_handled % 16]);
+    }
+    pass(bench, 10);
+    assert_int_equal(++n_handled, bench->n_replies); /* the write has won, unknown to its queue */
+    go_on(bench, 0, &(struct rf_reply){.rc = RF_REPLICA_TIMEOUT, .outcome_unknown = true});
+    assert_true(keyless->apply == NULL && keyless->reply.outcome_unknown);
+    assert_int_equal(2, outcome(bench, before));
+    assert_int_equal(4, outcome(bench, behind));
+    assert_int_equal(5, update(bench, 1, 4));
+}
+
 static bool is_large(const struct delivery *one)
 {
     return one->event.as.message.row.value.size > 6000;
@@ -281,6 +303,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_plain_write_after_the_decision, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_refusal_stops_a_late_try, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_plain_write_is_not_undone_much_later, set_up, free_tries),
+        cmocka_unit_test_setup_teardown(a_key_outlasts_an_overtaken_fold, set_up, free_tries),
         cmocka_unit_test_setup_teardown(refusals_in_a_row, set_up, free_tries),
         cmocka_unit_test_setup_teardown(what_is_forgotten_when, set_up, free_tries),
         cmocka_unit_test_setup_teardown(the_cluster_gets_completions, set_up, free_tries),
