@@ -62,10 +62,8 @@ static void got_sums(struct rf_control *control, struct rf_compare *compare,
     for (uint32_t i = (uint32_t)(own.size / RF_SUM_SIZE); i-- > 0;) {
         struct rf_sum here = rf_sum_at(own, i);
         struct rf_sum there = rf_sum_at(answer->sums, i);
-        if (here.rows == RF_SUM_LOST || there.rows == RF_SUM_LOST) {
-            rf_compare_stop(control, compare,
-                            here.rows == RF_SUM_LOST ? "the store could not add up its rows"
-                                                     : rf_compare_describe(RF_COMPARE_NO_VOTE));
+        if (there.rows == RF_SUM_LOST) {
+            rf_compare_stop(control, compare, rf_compare_describe(RF_COMPARE_NO_VOTE));
             return;
         }
         if (here.rows != there.rows || here.checks != there.checks) {
@@ -84,7 +82,7 @@ static void summed(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_compare     *compare = survey->context;
     struct rf_compare_body body = {.kind = RF_COMPARE_SPANS};
-    if (survey->failed) {
+    if (survey->failed || rf_sums_total(rf_buf_slice(&survey->found)).rows == RF_SUM_LOST) {
         rf_compare_stop(control, compare, "the store could not add up its rows");
         return;
     }
