@@ -14,7 +14,22 @@
 
 /* A handshake takes long when either side lacks processor time, so a lane pauses for a multiple of the last one. */
 static const uint64_t pause_times[RF_DIAL_LANES] = {
-    [RF_DIAL_ROUTINE] = 64, [RF_DIAL_DOUBTFUL] = 512};
+    [RF_DIAL_OVERDUE] = 4, [RF_DIAL_ROUTINE] = 64, [RF_DIAL_DOUBTFUL] = 512};
+
+enum rf_dial_lane rf_dial_choose_lane(struct rf_dial_target target, enum rf_dial_lane wanted)
+{
+    if (wanted == RF_DIAL_URGENT) {
+        return RF_DIAL_URGENT;
+    }
+    /* Probes test a link that has broken. Unless they get through, clients' requests leave the member out. */
+    if (target.is_unreachable ||
+        (!target.is_dead && wanted == RF_DIAL_DOUBTFUL && target.has_failed)) {
+        return target.was_overdue ? RF_DIAL_OVERDUE : RF_DIAL_URGENT;
+    }
+    return target.was_seen                        ? RF_DIAL_ROUTINE
+           : target.is_dead || target.was_overdue ? RF_DIAL_DOUBTFUL
+                                                  : wanted;
+}
 
 void rf_dial_queue_remove(struct rf_dial_place *place)
 {
@@ -34,10 +49,16 @@ void rf_dial_queue_finish(struct rf_dial_queue *queue, struct rf_dial_place *pla
     rf_dial_queue_remove(place);
 }
 
+/* Probes want these links again and again, so silent members would always be the newest. */
+static bool takes_turns(uint32_t lane)
+{
+    return lane == RF_DIAL_OVERDUE;
+}
+
 void rf_dial_queue_add(struct rf_dial_queue *queue, struct rf_dial_place *place,
                        enum rf_dial_lane lane, uint64_t now_us)
 {
-    if (place->is_listed && place->lane < lane) {
+    if (place->is_listed && (place->lane < lane || (place->lane == lane && takes_turns(lane)))) {
         return;
     }
     rf_dial_queue_remove(place);
@@ -85,6 +106,9 @@ struct rf_dial_place *rf_dial_queue_next(struct rf_dial_queue *queue, uint64_t n
     for (uint32_t lane = 0; lane < RF_DIAL_LANES; lane++) {
         if (wait_in(queue, lane, now_us) == 0) {
             struct rf_dial_place *place = LIST_FIRST(&queue->waiting[lane]);
+            while (takes_turns(lane) && LIST_NEXT(place, in_list) != NULL) {
+                place = LIST_NEXT(place, in_list);
+            }
             LIST_REMOVE(place, in_list);
             LIST_INSERT_HEAD(&queue->under_way[lane], place, in_list);
             place->since_us = queue->last_us[lane] = now_us;

@@ -9,9 +9,18 @@
 /* The most pressing one first. No lane holds up another. */
 enum rf_dial_lane {
     RF_DIAL_URGENT,   /* somebody waits for the link */
+    RF_DIAL_OVERDUE,  /* requests leave a live member out, and its last hello was overdue */
     RF_DIAL_ROUTINE,  /* gossip and repair */
     RF_DIAL_DOUBTFUL, /* the member is being probed or counts as dead, so it may never answer */
     RF_DIAL_LANES,
+};
+
+/* What is known of a link and its member. */
+struct rf_dial_target {
+    bool is_dead, is_unreachable; /* at most one */
+    bool has_failed;              /* the link has broken, or its last dial */
+    bool was_overdue;             /* a dial since the last hello */
+    bool was_seen;                /* the member has just been heard of */
 };
 
 /* Part of a link. Zeroed, it neither waits nor is under way. */
@@ -29,7 +38,9 @@ struct rf_dial_queue {
     uint64_t work_us; /* that the last handshake has taken, without its time on the network */
 };
 
-/* Lets a dial wait at the front of the lane, also one that waits already. It never moves to a less pressing lane. */
+/* The lane of a dial in a large cluster. @param wanted the lane of what is to be sent */
+enum rf_dial_lane rf_dial_choose_lane(struct rf_dial_target target, enum rf_dial_lane wanted);
+/* Lets a dial wait at the front of the lane, also one that waits already, but at the end of RF_DIAL_OVERDUE. It never moves to a less pressing lane. */
 void rf_dial_queue_add(struct rf_dial_queue *queue, struct rf_dial_place *place,
                        enum rf_dial_lane lane, uint64_t now_us);
 /* Returns a dial that may begin, and counts it as under way. NULL: there is none. */

@@ -272,19 +272,18 @@ void rf_link_end_dial(struct rf_link *link)
 static enum rf_dial_lane choose_lane(const struct rf_link *link, enum rf_dial_lane wanted)
 {
     const struct rf_shard *shard = link->host->shard;
-    if (wanted == RF_DIAL_URGENT || count_members(link->host) <= RF_SMALL_CLUSTER_MAX) {
+    if (count_members(link->host) <= RF_SMALL_CLUSTER_MAX) {
         return RF_DIAL_URGENT;
     }
     uint16_t member = rf_ring_by_node(rf_shard_view(shard)->ring, link->node);
     bool     is_unreachable = member != RF_NO_MEMBER && rf_shard_is_unreachable(shard, member);
     bool     is_dead = member != RF_NO_MEMBER && !rf_shard_alive(shard, member) && !is_unreachable;
-    /* Probes test a link that has broken. Unless they get through, clients' requests leave the member out. */
-    if (is_unreachable || (!is_dead && wanted == RF_DIAL_DOUBTFUL && link->failures != 0)) {
-        return link->was_overdue ? RF_DIAL_ROUTINE : RF_DIAL_URGENT;
-    }
-    return link->was_seen                 ? RF_DIAL_ROUTINE
-           : is_dead || link->was_overdue ? RF_DIAL_DOUBTFUL
-                                          : wanted;
+    return rf_dial_choose_lane((struct rf_dial_target){.is_dead = is_dead,
+                                                       .is_unreachable = is_unreachable,
+                                                       .has_failed = link->failures != 0,
+                                                       .was_overdue = link->was_overdue,
+                                                       .was_seen = link->was_seen},
+                               wanted);
 }
 
 void rf_link_dial(struct rf_link *link, const char *address, enum rf_dial_lane lane)

@@ -76,10 +76,55 @@ static void a_doubt_that_is_over_needs_no_link(void **state)
     assert_ptr_equal(&places[3], rf_dial_queue_next(&queue, now_us));
 }
 
+static void a_live_member_gets_its_link_back_first(void **state)
+{
+    const struct {
+        struct rf_dial_target target;
+        enum rf_dial_lane     wanted, chosen;
+    } cases[] = {
+        {{.is_dead = true, .was_overdue = true}, RF_DIAL_URGENT, RF_DIAL_URGENT},
+        {{.is_unreachable = true}, RF_DIAL_ROUTINE, RF_DIAL_URGENT},
+        {{.has_failed = true}, RF_DIAL_DOUBTFUL, RF_DIAL_URGENT},
+        {{.is_unreachable = true, .was_overdue = true}, RF_DIAL_ROUTINE, RF_DIAL_OVERDUE},
+        {{.has_failed = true, .was_overdue = true}, RF_DIAL_DOUBTFUL, RF_DIAL_OVERDUE},
+        {{.has_failed = true}, RF_DIAL_ROUTINE, RF_DIAL_ROUTINE},
+        {{.is_dead = true, .was_seen = true}, RF_DIAL_ROUTINE, RF_DIAL_ROUTINE},
+        {{.is_dead = false}, RF_DIAL_DOUBTFUL, RF_DIAL_DOUBTFUL},
+        {{.is_dead = true, .has_failed = true}, RF_DIAL_ROUTINE, RF_DIAL_DOUBTFUL},
+        {{.has_failed = true, .was_overdue = true}, RF_DIAL_ROUTINE, RF_DIAL_DOUBTFUL},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_equal(cases[i].chosen, rf_dial_choose_lane(cases[i].target, cases[i].wanted));
+    }
+}
+
+/* Handshakes take a quarter of a second, repair wants hundreds of links, and the probes of all members go on, in changing order. */
+static void unreachable_members_take_turns(void **state)
+{
+    struct rf_dial_queue queue = {.work_us = SECOND_US / 4};
+    struct rf_dial_place repair[WANTED] = {0}, members[11] = {0};
+    enum rf_dial_lane    lane = rf_dial_choose_lane(
+        (struct rf_dial_target){.is_unreachable = true, .was_overdue = true}, RF_DIAL_DOUBTFUL);
+    (void)state;
+    for (uint32_t second = 1; second <= 11; second++) {
+        uint64_t now_us = (uint64_t)second * SECOND_US;
+        for (uint32_t i = 0; i < 11; i++) {
+            rf_dial_queue_add(&queue, &members[second == 1 ? i : 10 - i], lane, now_us);
+        }
+        rf_dial_queue_add(&queue, &repair[second], RF_DIAL_ROUTINE, now_us);
+        assert_ptr_equal(&members[second - 1], rf_dial_queue_next(&queue, now_us));
+        assert_int_equal(second == 8, count_begun(&queue, now_us)); /* the turn of repair */
+        rf_dial_queue_remove(&members[second - 1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_pause_follows_the_last_handshake),
                                        cmocka_unit_test(silent_peers_hold_up_no_client),
-                                       cmocka_unit_test(a_doubt_that_is_over_needs_no_link)};
+                                       cmocka_unit_test(a_doubt_that_is_over_needs_no_link),
+                                       cmocka_unit_test(a_live_member_gets_its_link_back_first),
+                                       cmocka_unit_test(unreachable_members_take_turns)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
