@@ -292,14 +292,15 @@ static void next_try(struct rf_shard *shard, struct rf_slot *slot)
 }
 
 /* The rival needs about as long as our tries take, which across regions is more than the random part. Of the last two the shorter one
- * counts, since one may have met a stall. Most of the time that is left is kept for further tries. */
+ * counts, since one may have met a stall. A rest lasts several tries, so that the last of many rivals ends before the first one is back.
+ * A write that would end as unknown comes back sooner than the others. Half of the time that is left is kept for further tries. */
 static uint64_t choose_rest_us(struct rf_shard *shard, const struct rf_slot *slot,
                                uint64_t earlier_us)
 {
     uint64_t now_us = shard->now.mono_us, last_us = slot->as.keyed.took_us;
     uint32_t doublings = slot->tries < REST_DOUBLINGS ? slot->tries : REST_DOUBLINGS;
-    uint64_t rival_us = last_us < earlier_us ? last_us : earlier_us;
-    uint64_t spare_us = slot->deadline_us > now_us ? (slot->deadline_us - now_us) / 4 : 0;
+    uint64_t rival_us = (must_know(slot) ? 2 : 4) * (last_us < earlier_us ? last_us : earlier_us);
+    uint64_t spare_us = slot->deadline_us > now_us ? (slot->deadline_us - now_us) / 2 : 0;
     return (rival_us < spare_us ? rival_us : spare_us) + 1 +
            rf_rng_below(&shard->rng, REST_US << doublings);
 }

@@ -131,6 +131,26 @@ static void at_the_same_time_far_apart(void **state)
     }
 }
 
+/* With the usual timeout, a dozen far rivals have only a few tries each. Their rests must leave one of them time to finish. */
+static void a_dozen_far_apart(void **state)
+{
+    struct bench *bench = *state;
+    bench->lost = is_any;
+    for (uint32_t round = 0; round < 20; round++) {
+        const struct rf_row *row = row_on(bench, 0);
+        struct rf_version    last = row == NULL ? nothing : row->version;
+        bench->n_replies = 0;
+        for (uint32_t crossing = 0; bench->n_replies < 12; crossing++) {
+            if (crossing < 12) {
+                start(bench, crossing % NODES, "a", last);
+            }
+            cross_slow_links(bench, 80);
+        }
+        assert_int_equal(1, count_replies(bench, 12, RF_OK));
+        assert_int_equal(11, count_replies(bench, 12, RF_PRECONDITION_FAILED));
+    }
+}
+
 /* A lock has expired. Two nodes have removed what was left of it, the third has not yet. Two clients take the lock at the same
  * moment, and have read different versions: one gets it. */
 static void an_expired_lock(void **state)
@@ -453,6 +473,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_chain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(at_the_same_time, set_up, tear_down),
         cmocka_unit_test_setup_teardown(at_the_same_time_far_apart, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_dozen_far_apart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_expired_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_overdue_row_is_not_completed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dies_before_the_rows, set_up, tear_down),
