@@ -46,6 +46,7 @@ class Operator:
         self.has_accepted = False  # a loss, or the restore of the whole cluster
         self.in_doubt = set()  # first folders of later snapshots: they may bring back a node that keeps every row
         self.asked = 0  # when the last read began
+        self.answers = {}  # by question and machine, since that read
         self.early_snapshots = set()  # machines that took one while they owned nothing
         self.unnoticed = {}  # by machine: since when its requests have failed while it called the cluster healthy
         self.cluster_id, self.refusal = None, None  # the last answer that was not final
@@ -88,10 +89,16 @@ class Operator:
         answer = attempt(node.request, "POST", "/api/v1/batch", json={"table": table, "consistency": "strong", "operations": operations})
         return answer.json()["results"] if answer is not None and answer.ok else [{"status": 503, "body": {}}] * len(operations)
 
+    def ask_once(self, question, node):
+        """The answer holds until the next read. A request for each refused item would leave no time for the remedies."""
+        if (question, node) not in self.answers:
+            self.answers[question, node] = question(node)
+        return self.answers[question, node]
+
     def holders(self, item):
         """The members that had the item on their disks after the mishap."""
         return [node for node in self.disks if item in self.disks[node] and node.process and node.process.poll() is None
-                and readiness(node) not in ("left", "refused")]
+                and self.ask_once(readiness, node) not in ("left", "refused")]
 
     def may_be_lost(self, item):
         return (self.has_crashed and item.startswith("memory/")) or (self.disks is not None and not self.holders(item))
@@ -113,7 +120,7 @@ class Operator:
         elif status in (200, 300):
             assert item not in self.deleted, f"{node.name} has the deleted {item} again"
             assert value_of(item) in str(body), f"{item}: {body}"
-        elif self.may_be_lost(item) and len(self.owners(node)) == 1:  # a restore has gone back to fewer nodes than its quorum
+        elif self.may_be_lost(item) and len(self.ask_once(self.owners, node)) == 1:  # a restore has gone back to fewer nodes than its quorum
             self.items.discard(item)
             return True
         else:
@@ -143,6 +150,7 @@ class Operator:
             items = sorted(item for item in self.items | self.deleted if item.startswith(f"{table}/"))
             self.asked = time.monotonic()
             results = self.batch(node, table, [{"op": "get", "key": item} for item in items]) if items else []
+            self.answers = {}
             final = all([self.judge(node, item, result) for item, result in zip(items, results, strict=True)]) and final
         return final
 
