@@ -32,10 +32,12 @@ def fill(node, items, table="t"):
     """Writes the items to all their replicas."""
     puts = [{"op": "put", "table": table, "key": key, "value": base64.b64encode(value).decode(), "w": 3} for key, value in items.items()]
     for at in range(0, len(puts), 100):
-        def stored(at=at):
-            answer = node.request("POST", "/api/v1/batch", json={"operations": puts[at:at + 100]})
+        def stored(left=puts[at:at + 100]):
+            answer = node.request("POST", "/api/v1/batch", json={"operations": left})
             assert answer.status_code != 400, answer.text
-            return answer.ok and all(one["status"] == 201 for one in answer.json()["results"])
+            if answer.ok:  # on a busy machine some items of a large batch time out in every try
+                left[:] = [put for put, one in zip(left, answer.json()["results"], strict=True) if one["status"] != 201]
+            return not left
         until(stored, "the batch is stored")
 
 
