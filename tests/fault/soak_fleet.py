@@ -25,10 +25,11 @@ COLUMNS = "{:12} {:>7} {:>20} {:>12} {:>7} {:>11} {:>7} {:>7} {:>12}"
 
 
 def largest_size():
-    """Work and memory grow with the square of the size. Two cores hold 240 nodes."""
+    """Work and memory grow with the square of the size. Two cores hold 180 nodes. They run 240, too, but then cannot compare all
+    replicas of four tables within three minutes, so the cluster is never healthy after the restore."""
     memory_mb = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 1e6
     cores = len(os.sched_getaffinity(0))
-    return max(n for n in range(6, 1201, 3) if n == 6 or (2 * n * n <= 240 * 240 * cores and n * (10 + 0.1 * n) <= memory_mb / 2))
+    return max(n for n in range(6, 1201, 3) if n == 6 or (2 * n * n <= 180 * 180 * cores and n * (10 + 0.1 * n) <= memory_mb / 2))
 
 
 def cpu_seconds(node):

@@ -87,7 +87,8 @@ static const struct trouble {
      "have certificates that expire within 30 days",
      "Run `ringfort cert renew`. `ringfort status` on @ names the file."},
     {BEHIND, "catching_up", "is catching up", "are catching up",
-     "@ was away, and gets what it has missed. Wait until that is done."},
+     "@ was away, and gets what it has missed. Wait until that is done. If it was not away, its "
+     "comparisons are too slow: see `ringfort repair status` there."},
     {RF_ALARM_STOPPING, "node_stopping", "is stopping", "are stopping",
      "Wait until @ is back before you stop another node."},
     {RF_ALARM_HOOK_BEHIND, "hook_behind", "has a hook that is more than a minute behind",
