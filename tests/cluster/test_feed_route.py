@@ -430,7 +430,10 @@ def test_the_prefixes_and_the_rate_of_a_role(five):
         page = until(lambda prefix=prefix: node.request("GET", "/api/v1/tables/shared/items", params={"prefix": prefix}, headers=headers), "it is let in")
         assert ("warning" in page.json()) == warns
     own, other = written(node, "shared", numbered("a/", 300)), written(node, "shared", {"b/1": b"v"})
-    assert len(until(reader.step, "it is let in")["changes"]) < 300 and reader.catch_up() == own
+    began = time.monotonic()
+    changes = until(reader.step, "it is let in")["changes"]
+    assert len(changes) <= 30 + 100 * (time.monotonic() - began), "more than the rate and its burst of a quarter second"
+    assert reader.catch_up() == own
     set_role(node, "some", ["shared"], ["read"], prefixes=["a/", "b/"])
     until(lambda: reader.catch_up() == own | other, "the further keys are listed")
     assert Reader(node, headers=headers).ask().status_code == 403
