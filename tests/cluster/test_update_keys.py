@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness.cluster import ROOT, Cluster, Node, until
+from harness.cluster import ROOT, Cluster, Node, attempt, until
 from harness.edge import Raw
 from harness.settings import SHORT_TIMEOUT
 from harness.updates import COUNT, SALE, patch
@@ -137,7 +137,8 @@ def test_a_try_that_has_lain_in_a_frozen_node(window, grace):
         assert until(lambda: patch(other, "k", COUNT, table="t", headers=keyed(1)), "another node takes it").text == "1"
         time.sleep(8)
         frozen.thaw()
-        assert until(lambda: patch(Node(cluster, 0), "k", COUNT, table="t", headers=keyed(2)), "the node serves again").text == "2"
+        # In its first moment awake, the node closes new connections along with the stale ones.
+        assert until(lambda: attempt(patch, Node(cluster, 0), "k", COUNT, table="t", headers=keyed(2)), "the node serves again").text == "2"
         raw.close()
 
 
