@@ -112,17 +112,23 @@ def test_what_has_no_order_is_refused(four):
 
 
 def test_a_page_takes_one_round(four):
-    """That holds for any size of values that the thread has seen before. Values above the size of a page come, too."""
+    """That holds for any size of values that the thread has seen before. Values above the size of a page come, too.
+    When the replica that sends the values is late, a further round fetches them. That cannot happen where a page waits for all replicas."""
+    def fetches():
+        return sum(one.metric("ringfort_fetched_listings_total") for one in four.nodes)
+
     node = four.nodes[0]
-    make_table(node, "rounds", GROUPS)
-    model = {b"ann/%03d" % i: bytes(1000) for i in range(300)} | {b"big/%d" % i: bytes([i]) * 900_000 for i in range(3)}
-    store(node, "rounds", model)
-    page(node, "rounds", prefix="ann/", values="true")
-    before = steps(four)
-    for params in ({}, {"reverse": "true"}, {"start": "ann/150"}):
-        assert len(page(node, "rounds", prefix="ann/", values="true", **params)["items"]) == 100
-    assert steps(four) - before == 3
-    check_range(four, "rounds", model, b"big/", values="true")
+    for table, quorum in (("rounds", 2), ("rounds_of_all", 3)):
+        make_table(node, table, GROUPS + f"replication: {{read_quorum: {quorum}, write_quorum: {quorum}}}\n")
+        store(node, table, {b"ann/%03d" % i: bytes(1000) for i in range(300)})
+        page(node, table, prefix="ann/", values="true")
+        steps_before, fetches_before = steps(four), fetches()
+        for params in ({}, {"reverse": "true"}, {"start": "ann/150"}):
+            assert len(page(node, table, prefix="ann/", values="true", **params)["items"]) == 100
+        assert steps(four) - steps_before == 3 + (fetches() - fetches_before if quorum == 2 else 0)
+    large = {b"big/%d" % i: bytes([i]) * 900_000 for i in range(3)}
+    store(node, "rounds", large)
+    check_range(four, "rounds", large, b"big/", values="true")
 
 
 def test_items_of_a_group_stay_apart(four):
