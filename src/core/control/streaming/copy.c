@@ -13,6 +13,7 @@
 #define TIMEOUT_US (10u * RF_SECOND_US) /* doubled after a failed copy */
 #define TIMEOUT_MAX_US (160u * RF_SECOND_US)
 #define KEYED_ID_SIZE 48u /* with a usual key */
+#define NARROW_GROUP 64u  /* a group is narrow if so many like it fit into the ranges */
 
 static void next_chunk(struct rf_control *control, struct rf_copy *copy);
 static void end_chunk(struct rf_control *control, struct rf_copy *copy);
@@ -548,6 +549,28 @@ static bool is_copied(const struct rf_copy_work *work, uint32_t number,
     return false;
 }
 
+static bool is_narrow(const struct rf_copy_work *work, const struct rf_range *group)
+{
+    struct rf_slice ranges = work->ranges;
+    struct rf_range range;
+    uint64_t        all = 0, width = 0;
+    while (next_range(&ranges, &range)) {
+        all += range.last - range.first;
+        width += same_partners(&range, group) ? range.last - range.first : 0;
+    }
+    return width < all / NARROW_GROUP;
+}
+
+/* Which tokens of the group that begins with range `number` this copy takes. False: none. A large cluster has hundreds of
+ * narrow groups, and each costs questions even when it is empty. So one copy of a team takes all of such a group. */
+static bool take_share(const struct rf_copy_work *work, uint32_t number,
+                       const struct rf_range *group, struct rf_share *ret_share)
+{
+    bool is_whole = work->in_team && is_narrow(work, group);
+    *ret_share = is_whole ? (struct rf_share){0} : work->share;
+    return !is_whole || number % work->share.of == work->share.number;
+}
+
 /* The next ranges with other partners than those before. False: there are none. */
 static bool next_group(struct rf_control *control, struct rf_copy *copy)
 {
@@ -556,6 +579,7 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
     struct rf_range        chosen;
     struct rf_range        range;
     struct rf_span         span;
+    struct rf_share        share;
     uint32_t               number = 0;
     do {
         if (!next_range(&ranges, &chosen)) {
@@ -563,7 +587,8 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
         }
         number++;
     } while (number <= copy->range || chosen.n_partners == 0 ||
-             !clip(&copy->work, &chosen, &span) || is_copied(&copy->work, number - 1, &chosen));
+             !clip(&copy->work, &chosen, &span) || is_copied(&copy->work, number - 1, &chosen) ||
+             !take_share(&copy->work, number - 1, &chosen, &share));
     copy->range = number;
     rf_buf_clear(&copy->group);
     rf_span_encode(&copy->group, span);
@@ -578,17 +603,16 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
                                             copy->work.fills, skips ? &control->members : NULL});
     copy->sources.has_unfilled |=
         copy->work.owns && rf_table_is_unfilled(table, control->config.self.node);
-    copy->share = copy->work.share;
+    copy->share = share;
+    copy->share_step = share.of == 0 ? 1 : share.of;
     return true;
 }
 
 /* The next share of the group's tokens, when it is copied by shares; or else the next group. False: all is copied. */
 static bool next_rest(struct rf_control *control, struct rf_copy *copy)
 {
-    uint32_t step = copy->work.share.of == 0 ? 1 : copy->work.share.of;
-    bool     shares = copy->range != 0 && copy->share.number + step < copy->share.of;
-    if (shares) {
-        copy->share.number += step;
+    if (copy->range != 0 && copy->share.number + copy->share_step < copy->share.of) {
+        copy->share.number += copy->share_step;
     } else if (!next_group(control, copy)) {
         return false;
     }

@@ -15,6 +15,7 @@ struct rf_copy_work {
     struct rf_slice ranges; /* encoded as by rf_ranges_of; they live as long as the copy */
     struct rf_span  span;
     struct rf_share share;   /* of 0: all tokens */
+    bool            in_team; /* each other share of the ranges has a copy, too */
     uint64_t        max_hlc; /* own rows above it are no forgotten deletes */
     bool            moves;   /* owners or quorums of the ranges change */
     bool            owns; /* the node is one of the owners before; else all of them are partners */
@@ -44,6 +45,7 @@ struct rf_copy {
     uint64_t             due_us;     /* the own store must have answered by then */
     uint64_t             timeout_us; /* for one answer of a partner or of the store */
     struct rf_share      share;      /* tokens that are copied now */
+    uint32_t             share_step; /* from one share of a split group to the next */
     uint32_t             range;      /* behind the first one of the ranges that are copied now */
     struct rf_buf        group;      /* their spans; all of them have the same partners */
     uint32_t             n_chunks;   /* that are done */

@@ -211,6 +211,7 @@ static bool begin_next(struct rf_control *control, struct rf_move_copy *one)
                                         .ranges = rf_buf_slice(&table->ranges),
                                         .span = {0, UINT64_MAX},
                                         .share = {RF_MOVE_SHARES, table->begun++},
+                                        .in_team = true,
                                         .max_hlc = table->arrives ? UINT64_MAX : 0,
                                         .moves = true,
                                         .owns = !table->arrives,
