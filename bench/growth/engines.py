@@ -51,7 +51,6 @@ def load(cluster: Cluster, table: str, keys: int, *options: str) -> dict[str, fl
 
 def write_costs(cluster: Cluster, engine: str, keys: int, size: int) -> Costs:
     held, handed, batch = held_bytes(cluster), handed_bytes(cluster), 100 if size < 1000 else 1
-    cluster.apply(engine, f"compression: none\nstorage: {{plugin: storage-{engine}}}\n")
     cluster.fill(engine, keys, size)
     settle(cluster)
     cpu, written = cluster.cpu_seconds(), written_bytes(cluster)
@@ -67,6 +66,8 @@ def write_costs(cluster: Cluster, engine: str, keys: int, size: int) -> Costs:
 def measure(rig: Rig) -> Iterator[Figure]:
     for size, keys in ((100, 1_000_000 if rig.full else 100_000), (65536, 8192 if rig.full else 1024)):
         with rig.cluster() as cluster:
+            for engine in ENGINES:  # all at first, because a node has the engines' metrics only while a table uses one
+                cluster.apply(engine, f"compression: none\nstorage: {{plugin: storage-{engine}}}\n")
             costs = {engine: write_costs(cluster, engine, keys, size) for engine in ENGINES}
             # The engines take turns, so that changes in the machine's speed affect them alike.
             turns = [{engine: load(cluster, engine, keys, "--mix", "100:0", "--seconds", "0.4", "--seed", str(turn)) for engine in ENGINES}
