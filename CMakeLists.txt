@@ -275,7 +275,7 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     # Only compiled, for warnings and clang-tidy: their tests link them.
     add_library(test_sources OBJECT tests/abi/large_pages.c tests/packages/check_imports.c)
     target_link_libraries(test_sources PRIVATE rf_flags)
-    if(EXISTS /usr/include/rocksdb/c.h)
+    if(EXISTS "${CMAKE_SYSROOT}/usr/include/rocksdb/c.h")
         target_sources(bench_sources PRIVATE bench/compaction.c)
     endif()
 endif()
