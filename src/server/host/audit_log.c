@@ -257,7 +257,7 @@ void rf_audit_log_close(struct rf_audit_log *log)
     if (log->is_on) {
         stop(log);
     }
-    rf_buf_append_slice(rest, rf_buf_slice(&log->lines));
+    rf_buf_append(rest, log->lines.data, log->lines.size);
     if (rest->size != 0) {
         prepare_write(log);
         write_lines(&log->write.request);
@@ -278,8 +278,9 @@ void rf_audit_log_abandon(struct rf_audit_log *log)
     if (log->is_on) {
         stop(log);
     }
-    rf_buf_append_slice(&rest, rf_buf_slice(&log->write.lines)); /* the pool only reads them */
-    rf_buf_append_slice(&rest, rf_buf_slice(&log->lines));
+    /* The pool only reads the lines of its write. */
+    rf_buf_append(&rest, log->write.lines.data, log->write.lines.size);
+    rf_buf_append(&rest, log->lines.data, log->lines.size);
     rf_audit_file_set_aside(log->thread->server->config.node.data_dir, rf_buf_slice(&rest));
     rf_buf_fini(&rest);
 }

@@ -24,7 +24,7 @@ static void put_answer(struct rf_buf *body, struct rf_feed *feed)
 {
     body->failed = feed->lines.failed;
     rf_buf_append_str(body, feed->as_ndjson ? "" : "{\"changes\":[");
-    rf_buf_append_slice(body, rf_buf_slice(&feed->lines));
+    rf_buf_append(body, feed->lines.data, feed->lines.size);
     rf_buf_append_str(body, !feed->as_ndjson ? "]" : feed->lines.size == 0 ? "{" : "\n{");
     rf_buf_fini(&feed->lines);
     feed->cursor.given_ms = rf_feed_now(feed).wall_ms;
