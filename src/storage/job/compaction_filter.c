@@ -101,7 +101,9 @@ static bool is_lost(const struct rf_compaction_filter *self, uint64_t token)
 {
     bool lost = self->keeps_all;
     for (uint32_t i = 0; i < self->n_lost; i++) {
-        lost = lost || (self->lost[i].first_token <= token && self->lost[i].last_token >= token);
+        const struct rf_damage *one = &self->lost[i];
+        lost = lost ||
+               (rf_damage_keeps_dead(one) && one->first_token <= token && one->last_token >= token);
     }
     return lost;
 }

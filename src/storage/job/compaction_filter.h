@@ -9,7 +9,7 @@ struct rf_compaction_filter {
     struct rf_table_policy policy;
     struct rf_marks       *marks; /* NULL: nothing has settled */
     uint64_t               wall_ms;
-    /* Dead rows of lost tokens stay: they may shadow rows that can be read again one day. */
+    /* The part's damages; see rf_damage_keeps_dead. */
     struct rf_damage *lost;
     uint32_t          n_lost;
     /* Dead rows from this version on stay: they may hide a memtable's value. */

@@ -27,10 +27,11 @@ static uint64_t room_for(const struct rf_part *part, const struct rf_data_file *
     return rf_merge_room(rf_sst_info(file->sst), part->table->policy.codec);
 }
 
-/* Does a loss overlap the file's tokens? Then the file's dead rows must stay. */
+/* Does a loss overlap the file's tokens? Then the file's dead rows must stay. The rule is that of the merge itself: a strategy would pick
+ * a file without end if its rows counted as purgeable and stayed. */
 static bool has_losses(const struct rf_part *part, const struct rf_sst_info *info)
 {
-    return rf_losses_in_range(&part->losses, info->first_token, info->last_token);
+    return rf_losses_keep_dead(&part->losses, info->first_token, info->last_token);
 }
 
 /* May a memtable, another file or the instance have a row that one of this file hides? @param below the newest version of these rows
@@ -189,8 +190,8 @@ static bool fits(const struct rf_part *part, const struct rf_pick *pick, uint64_
     return bytes <= free_bytes;
 }
 
-/* A file is bad when a repaired loss covers all of its tokens, or the token of a key group. While it exists, no merge drops a dead
- * row of these tokens (is_lost in compaction_filter.c). */
+/* A file is bad when a repaired loss covers all of its tokens, or the token of a key group. The damage may be in its Bloom filter,
+ * and then no merge drops a dead row of these tokens (has_older in compaction_filter.c). */
 static bool is_bad(const struct rf_part *part, const struct rf_sst_info *info)
 {
     for (uint32_t i = 0; i < part->losses.n_damages; i++) {

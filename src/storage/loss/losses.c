@@ -107,6 +107,11 @@ bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
     return covers(damage, rf_sst_info(sst)->file, rf_sst_blocks_of(sst, block));
 }
 
+bool rf_damage_keeps_dead(const struct rf_damage *damage)
+{
+    return !damage->whole || !damage->recorded;
+}
+
 bool rf_losses_has_block(const struct rf_losses *losses, const struct rf_sst *sst,
                          const struct rf_sst_extent *block)
 {
@@ -364,6 +369,17 @@ bool rf_losses_in_range(const struct rf_losses *losses, uint64_t first_token, ui
         const struct rf_damage *one = &losses->damages[i];
         found = found ||
                 (!one->whole && one->first_token <= last_token && one->last_token >= first_token);
+    }
+    return found;
+}
+
+bool rf_losses_keep_dead(const struct rf_losses *losses, uint64_t first_token, uint64_t last_token)
+{
+    bool found = losses->all;
+    for (uint32_t i = 0; i < losses->n_damages; i++) {
+        const struct rf_damage *one = &losses->damages[i];
+        found = found || (rf_damage_keeps_dead(one) && one->first_token <= last_token &&
+                          one->last_token >= first_token);
     }
     return found;
 }

@@ -96,6 +96,9 @@ struct rf_sst_blocks rf_damage_blocks(const struct rf_damage *damage);
 /* Does the damage cover the file's block? Thread: any. */
 bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
                       const struct rf_sst_extent *block);
+/* Must dead rows of its tokens stay? They may hide rows that can be read again one day. A damage that is recorded as whole lies in an
+ * open file, and merges ask that file like any other. Thread: any. */
+bool rf_damage_keeps_dead(const struct rf_damage *damage);
 /* Is the block on record? Then the record decides what it hides. */
 bool rf_losses_has_block(const struct rf_losses *losses, const struct rf_sst *sst,
                          const struct rf_sst_extent *block);
@@ -140,6 +143,8 @@ bool rf_losses_has_all(const struct rf_losses *losses);
 bool rf_losses_are_volatile(const struct rf_losses *losses);
 /* May rows of the token range be missing? */
 bool rf_losses_in_range(const struct rf_losses *losses, uint64_t first_token, uint64_t last_token);
+/* Must dead rows of the token range stay, by rf_damage_keeps_dead? */
+bool rf_losses_keep_dead(const struct rf_losses *losses, uint64_t first_token, uint64_t last_token);
 
 /* ---- unread.c: blocks that the disk does not give just now */
 /* A look-up did not get the block. @param asked the disk was asked; else the block rests (below). */

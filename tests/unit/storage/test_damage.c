@@ -932,6 +932,91 @@ static void rebuilt_block(void **state)
     drop(&damage);
 }
 
+/* Rewrites a file that has purgeable rows, as the shipped strategies do. */
+static int32_t pick_purgeable(const struct rf_compaction_in *in, struct rf_compaction_out *out)
+{
+    for (uint32_t i = 0; i < in->n_runs && out->n_inputs == 0; i++) {
+        if (rf_run(in, i)->purgeable_rows != 0) {
+            out->inputs[out->n_inputs++] = i;
+        }
+    }
+    return RF_OK;
+}
+
+/* Rewrites the newest file once. */
+static int32_t pick_newest(const struct rf_compaction_in *in, struct rf_compaction_out *out)
+{
+    out->n_inputs = in->n_runs != 0 && rf_run(in, 0)->level == 0;
+    out->inputs[0] = 0;
+    out->output_level = 1;
+    return RF_OK;
+}
+
+/* Lets the strategy work, long after all tombstones have had their time. Returns the number of its merges. */
+static uint64_t purge_with(struct damage *damage, const struct rf_compaction_ops *ops)
+{
+    static struct rf_plugin_use strategy;
+    struct rf_table_policy policy = {.id = TEST_TABLE, .compaction = &strategy, .max_ttl_ms = 1000};
+    uint64_t               before = rf_store_stats(store_of(damage)).compactions;
+    strategy = (struct rf_plugin_use){.ops = ops};
+    assert_rc_ok(rf_db_add_table(damage->base.db, &policy));
+    run_jobs(damage, 1000000);
+    assert_true(rf_manifest_holds(&damage->base.db->partitions[0].manifest, 1));
+    return rf_store_stats(store_of(damage)).compactions - before;
+}
+
+static void delete_keys(struct damage *damage, const char *prefix, uint64_t hlc)
+{
+    for (unsigned i = 0; i < N_KEYS; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "%s%u", prefix, i);
+        struct rf_row row = row_of(key, hlc, "");
+        row.flags = RF_ROW_TOMBSTONE;
+        assert_int_equal(RF_STORE_STORED,
+                         apply_row(store_of(damage), TEST_TABLE, &row, RF_APPLY_MERGE));
+    }
+}
+
+/* S61: a rebuilt block keeps no tombstones of other keys. If a merge kept what the strategy is told is purgeable, the strategy would
+ * pick the same file without end. */
+static void purging_beside_a_rebuilt_block(void **state)
+{
+    static const struct rf_compaction_ops ops = {.pick = pick_purgeable};
+    struct damage                         damage;
+    (void)state;
+    (void)damage_block(&damage);
+    rebuild(&damage);
+    flush(&damage);
+    delete_keys(&damage, "gone", 50);
+    assert_int_equal(RF_STORE_STORED, put(store_of(&damage), "alive", 60, "keeps the file"));
+    flush(&damage);
+    assert_int_equal(1, purge_with(&damage, &ops));
+    assert_int_equal(1, rf_sst_info(part_of(&damage)->files[0]->sst)->rows);
+    drop(&damage);
+}
+
+/* D13: the tombstones of a rebuilt block's own keys stay while its file exists, because the disk may give the block again. */
+static void a_rebuilt_block_brings_no_deleted_row_back(void **state)
+{
+    static const struct rf_compaction_ops ops = {.pick = pick_newest};
+    struct damage                         damage;
+    (void)state;
+    (void)damage_block(&damage);
+    delete_keys(&damage, "key", 1000);
+    end_loss(&damage, loss_of(&damage).id);
+    flush(&damage);
+    assert_int_equal(1, purge_with(&damage, &ops));
+    assert_true(rf_disk_flip(damage.disk, FILE_1, 40, 3));
+    reopen(&damage);
+    for (unsigned i = 0; i < N_KEYS; i++) {
+        struct rf_store_done done = get(&damage, i);
+        assert_int_equal(RF_STORE_FOUND, done.status);
+        assert_int_equal(RF_ROW_TOMBSTONE, done.as.read.row.flags);
+        rf_blob_drop(rf_store_done_blob(&done));
+    }
+    drop(&damage);
+}
+
 /* A read waits for the disk while its file is merged away and the file's loss ends. The file keeps its name until the read is
  * done, which has to open it again. */
 static void loss_ends_amid_a_read(void **state)
@@ -1224,6 +1309,8 @@ int main(void)
         cmocka_unit_test(deleted_file_is_lost_as_a_whole),
         cmocka_unit_test(loss_ends_amid_a_read),
         cmocka_unit_test(rebuilt_block),
+        cmocka_unit_test(purging_beside_a_rebuilt_block),
+        cmocka_unit_test(a_rebuilt_block_brings_no_deleted_row_back),
         cmocka_unit_test(found_by_scans),
         cmocka_unit_test(rebuilt_file),
         cmocka_unit_test(closed_after_its_rebuild),

@@ -305,7 +305,7 @@ static void hold_oldest_file(struct rig *rig, bool held)
     part->files[part->n_files - 1]->unread_ms = held ? rig->store->place.mono_ms : 0;
 }
 
-/* While the damage is on record, no tombstone of the whole group is purged. */
+/* The damage may be in the Bloom filter, and would then keep every tombstone of the group. */
 static void a_file_with_a_rebuilt_block_is_rewritten(void **state)
 {
     struct rig *rig = new_filled_rig(false);

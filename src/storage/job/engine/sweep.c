@@ -118,7 +118,7 @@ static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
                                      .min_expiry_ms = stats->min_expiry_ms,
                                      .max_expiry_ms = stats->max_expiry_ms};
     uint64_t                 dead = 0;
-    if (stats->dead != 0 && !rf_losses_in_range(&part->losses, 0, UINT64_MAX)) {
+    if (stats->dead != 0 && !rf_losses_keep_dead(&part->losses, 0, UINT64_MAX)) {
         enum rf_settling what =
             rf_conflict_keeps_siblings(policy->conflict) ? RF_SETTLING_HINTS : RF_SETTLING_READS;
         uint64_t settled = rf_marks_settled(part->marks, what, (struct rf_span){0, UINT64_MAX});
