@@ -124,6 +124,7 @@ static void join_plugins(struct rf_catalog *catalog, struct rf_server_table *tab
         .tombstone_grace_ms = table->view.tombstone_grace_ms,
         .max_ahead_ms = (uint64_t)catalog->config->clock.max_ahead_ms,
     };
+    table->policy.lacks_conflict = table->policy.conflict == NULL;
     table->view.conflict = table->policy.conflict;
     const struct rf_conflict_ops *conflict =
         table->policy.conflict == NULL ? NULL : table->policy.conflict->ops;

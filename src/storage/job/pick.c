@@ -1,7 +1,6 @@
 /* What to merge: the table's strategy decides, its plan is checked before anything acts on it. */
 #include "base/mem.h"
 #include "plugins/call/compaction.h"
-#include "plugins/call/conflict.h"
 #include "storage/job/job.h"
 #include "storage/part/former.h"
 #include "storage/part/purge.h"
@@ -58,7 +57,7 @@ static bool hides_older(const struct rf_part *part, const struct rf_sst_info *in
 
 /* Returns the version up to which all owners have the file's dead rows, so that they may go; 0: none. With siblings it
  * is always 0: another file may hold an old value beside a newer one, so merges decide row by row.
- * A file may have rows with siblings although `siblings` is false: the table kept siblings earlier, or lacks its conflict plugin.
+ * A file may have rows with siblings although `siblings` is false, if the table kept siblings earlier.
  * So this function always uses the longer wait that such rows need (RF_SETTLING_HINTS). */
 static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *info)
 {
@@ -66,7 +65,7 @@ static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *i
     uint64_t       floor = rf_purge_floor(&part->table->policy,
                                           rf_marks_settled(part->marks, RF_SETTLING_HINTS, span));
     uint64_t       below = floor < info->max_hlc ? floor : info->max_hlc;
-    bool           siblings = rf_conflict_keeps_siblings(part->table->policy.conflict);
+    bool           siblings = rf_policy_may_have_siblings(&part->table->policy);
     return floor != 0 && !siblings && !hides_older(part, info, below, false) ? floor : 0;
 }
 

@@ -5,6 +5,7 @@
 #include "base/key_groups.h"
 #include "format/row.h"
 #include "format/sst.h"
+#include "plugins/call/conflict.h"
 #include "plugins/call/engine.h"
 #include "storage/file/home.h"
 
@@ -30,6 +31,13 @@ struct rf_table_policy {
     bool
         restoring; /* a restore does not send its rows again, so no volatile engine gets them yet */
     bool dropped;  /* for good: operations are refused, and all rows leave the disk */
+    bool lacks_conflict; /* the table's conflict plugin could not be loaded */
 };
+
+/* Without its conflict plugin a table may have rows of any kind. */
+static inline bool rf_policy_may_have_siblings(const struct rf_table_policy *policy)
+{
+    return policy->lacks_conflict || rf_conflict_keeps_siblings(policy->conflict);
+}
 
 #endif

@@ -1,7 +1,5 @@
 #include "storage/part/volatile.h"
 
-#include "plugins/call/conflict.h"
-
 static bool is_volatile(const struct rf_part *part)
 {
     return part->instance != NULL && rf_instance_is_volatile(part->instance);
@@ -10,7 +8,7 @@ static bool is_volatile(const struct rf_part *part)
 /* The highest version that deletes something; 0: none. Any write to a set of siblings may. */
 static uint64_t last_delete(const struct rf_part *part, uint64_t max_hlc, uint64_t max_dead_hlc)
 {
-    return rf_conflict_keeps_siblings(part->table->policy.conflict) ? max_hlc : max_dead_hlc;
+    return rf_policy_may_have_siblings(&part->table->policy) ? max_hlc : max_dead_hlc;
 }
 
 static bool is_unconfirmed(const struct rf_part *part, const struct rf_place *place,

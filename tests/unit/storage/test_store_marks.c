@@ -827,6 +827,43 @@ static void test_old_sibling_in_memory(void **state)
     close_world(&world);
 }
 
+/* One file has a delete. Another one has the deleted value beside a newer sibling, so its versions show nothing older. The first file
+ * must stay also when the node has started without the table's conflict plugin. */
+static void test_old_sibling_without_the_plugin(void **state)
+{
+    const struct rf_table_policy policy = {
+        .id = TEST_TABLE, .tombstone_grace_ms = GRACE_MS, .lacks_conflict = true};
+    struct world  world;
+    struct rf_row both;
+    struct rf_set set;
+    (void)state;
+    open_siblings(&world);
+    struct rf_row value = set_of(1, rf_hlc_make(world.now_ms - 9, 1), false);
+    struct rf_row deleted = delete_of(&value),
+                  newer = set_of(2, rf_hlc_make(world.now_ms, 2), false);
+    assert_rc_ok(rf_row_join(&value, &newer, &both));
+    rf_blob_drop(value.blob);
+    rf_blob_drop(newer.blob);
+    apply_set(&world, &deleted, RF_APPLY_MERGE);
+    rf_store_request_flush(world.store);
+    assert_int_equal(0, run_store_jobs(world.store, world.now_ms));
+    apply_set(&world, &both, RF_APPLY_MERGE);
+    rf_store_request_flush(world.store);
+    wait_ms(&world, 2 * GRACE_MS);
+    compare_all(&world, 0);
+    compare_all(&world, 1);
+    assert_rc_ok(rf_db_add_table(world.db, &policy));
+    for (uint32_t i = 0; i < 3; i++) {
+        wait_ms(&world, 3 * HINTS_MS + 60000);
+    }
+    struct rf_store_done done = read_key(world.store, TEST_TABLE, rf_slice_str("k0"));
+    assert_int_equal(RF_STORE_FOUND, done.status);
+    assert_rc_ok(rf_set_open(&done.as.read.row, &set));
+    assert_int_equal(1, set.n_values);
+    rf_blob_drop(rf_store_done_blob(&done));
+    close_world(&world);
+}
+
 /* ---- Late rows in a log that outlives their delete ---------------------------------------- */
 
 #define IDLE_TABLE (TEST_TABLE + 1)
@@ -1002,6 +1039,7 @@ int main(void)
                                        cmocka_unit_test(test_repair_brings_an_old_sibling),
                                        cmocka_unit_test(test_deleted_siblings_go),
                                        cmocka_unit_test(test_old_sibling_in_memory),
+                                       cmocka_unit_test(test_old_sibling_without_the_plugin),
                                        cmocka_unit_test(test_old_sibling_in_another_file),
                                        cmocka_unit_test(test_late_value_in_the_log),
                                        cmocka_unit_test(test_late_value_flushed_by_a_start),

@@ -1,6 +1,5 @@
 /* Sweep: removes from an instance what a merge removes from files, and checks that no entry has vanished. One job takes one slice
  * of the rows, so that transfers need not wait for a whole pass. */
-#include "plugins/call/conflict.h"
 #include "storage/engine/cursor.h"
 #include "storage/job/engine/engine_job.h"
 #include "storage/part/former.h"
@@ -120,7 +119,7 @@ static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
     uint64_t                 dead = 0;
     if (stats->dead != 0 && !rf_losses_keep_dead(&part->losses, 0, UINT64_MAX)) {
         enum rf_settling what =
-            rf_conflict_keeps_siblings(policy->conflict) ? RF_SETTLING_HINTS : RF_SETTLING_READS;
+            rf_policy_may_have_siblings(policy) ? RF_SETTLING_HINTS : RF_SETTLING_READS;
         uint64_t settled = rf_marks_settled(part->marks, what, (struct rf_span){0, UINT64_MAX});
         uint64_t by_marks = rf_purge_settled_rows(&info, rf_purge_floor(policy, settled));
         uint64_t by_age = rf_purge_purgeable_rows(policy, &info, wall_ms);
