@@ -323,6 +323,7 @@ struct rf_store_stats rf_store_stats(const struct rf_store *store);
 struct rf_table_size {
     uint64_t files, file_bytes, file_rows;
     uint64_t file_tombstones; /* those of file_rows that are deleted, or markers of expired items */
+    uint64_t moved_bytes;     /* those of file_bytes whose rows are in an instance too */
     uint64_t memtable_bytes, memtable_rows;
     uint64_t engine_bytes; /* in instances that are or were open */
     /* Of a table with key groups. An estimate: the sum of the largest ones of each file, memtable and instance. */
@@ -330,7 +331,8 @@ struct rf_table_size {
 };
 /* Adds what the table has in this store to `sum`. Thread: owner. Blocks: no. */
 void rf_store_add_size(const struct rf_store *store, uint64_t table, struct rf_table_size *sum);
-/* Bytes of a table's rows in this store: files, memtables and instances. Thread: owner. Blocks: no. */
+/* Bytes of a table's rows in this store: files, memtables and instances. A file whose rows an instance has does not count.
+ * Thread: owner. Blocks: no. */
 uint64_t rf_store_table_bytes(const struct rf_store *store, uint64_t table);
 
 #endif

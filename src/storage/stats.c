@@ -47,6 +47,12 @@ static uint64_t count_engine_bytes(const struct rf_part *part)
     return part->instance == NULL ? 0 : part->instance->meta.state.stats.bytes;
 }
 
+/* A volatile engine's part keeps some files after the instance has got their rows (part/volatile.h). */
+static bool is_in_instance(const struct rf_data_file *file)
+{
+    return file->moved == RF_MOVED_ALL;
+}
+
 static void add_tables(struct rf_store_stats *stats, const struct rf_tables *tables)
 {
     const struct rf_home *home = tables->place->home;
@@ -161,6 +167,7 @@ static void add_counts(const struct rf_store *store, uint64_t table, struct rf_t
         for (uint32_t i = 0; i < part->n_files; i++) {
             const struct rf_sst_info *info = rf_sst_info(part->files[i]->sst);
             sum->file_bytes += info->file_size;
+            sum->moved_bytes += is_in_instance(part->files[i]) ? info->file_size : 0;
             sum->file_rows += info->rows;
             sum->file_tombstones += info->tombstones;
         }
@@ -183,7 +190,9 @@ static struct rf_largest_groups find_largest(const struct rf_part *part)
         largest = part->instance->meta.state.stats.largest;
     }
     for (uint32_t i = part->n_files; i-- > 0;) {
-        add_groups(&largest, rf_sst_largest(part->files[i]->sst));
+        if (!is_in_instance(part->files[i])) {
+            add_groups(&largest, rf_sst_largest(part->files[i]->sst));
+        }
     }
     if (part->frozen != NULL) {
         rf_memtable_add_groups(part->frozen, &largest);
@@ -218,5 +227,5 @@ uint64_t rf_store_table_bytes(const struct rf_store *store, uint64_t table)
 {
     struct rf_table_size size = {0};
     add_counts(store, table, &size);
-    return size.memtable_bytes + size.file_bytes + size.engine_bytes;
+    return size.memtable_bytes + size.file_bytes - size.moved_bytes + size.engine_bytes;
 }

@@ -684,6 +684,31 @@ static void a_volatile_engine_keeps_its_rows_over_a_stop(void **state)
     assert_int_equal(0, count_files(rig));
 }
 
+/* The file stays until all replicas have the delete. Plans and the warning of large groups must not count its rows again. */
+static void rows_of_a_kept_file_count_once(void **state)
+{
+    struct rig          *rig = *state;
+    struct rf_table_size size = {0};
+    rig->policy.groups = (struct rf_key_groups){.parts = 1, .delimiter_size = 1, .delimiter = "/"};
+    rig_name(rig, rig->in_memory);
+    rig_settle(rig);
+    const struct rf_row value = row_of("a/1", version(1), "v");
+    struct rf_row       tombstone = row_of("a/2", version(1), "");
+    tombstone.flags = RF_ROW_TOMBSTONE;
+    assert_int_equal(RF_STORE_STORED, rig_apply(rig, token_of("a"), &value, RF_APPLY_MERGE).status);
+    assert_int_equal(RF_STORE_STORED,
+                     rig_apply(rig, token_of("a"), &tombstone, RF_APPLY_MERGE).status);
+    rf_store_request_flush(rig->store);
+    rig_settle(rig); /* the engine declines the memtable */
+    rig_flush(rig);
+    rf_store_add_size(rig->store, TEST_TABLE, &size);
+    assert_int_equal(1, size.files);
+    assert_int_equal(2, rig_status(rig).rows);
+    assert_int_equal(size.engine_bytes + size.memtable_bytes,
+                     rf_store_table_bytes(rig->store, TEST_TABLE));
+    assert_int_equal(2, size.largest.groups[0].rows);
+}
+
 /* ---- Changes of the table ----------------------------------------------------------------- */
 
 static void new_options_reach_the_engine_without_a_loss(void **state)
@@ -852,6 +877,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_volatile_engine_keeps_its_rows_over_a_stop, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(rows_of_a_kept_file_count_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(new_options_reach_the_engine_without_a_loss, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(rows_leave_an_engine_that_the_table_names_no_more, set_up,
