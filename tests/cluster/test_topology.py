@@ -187,6 +187,7 @@ def test_a_join_is_planned_shown_and_shared(cluster):
     size, share = 16384 * len(items), 0.75 * 16384 * len(items)
     write_all(first, items, w=3)
     assert first.request("POST", "/admin/v1/flush?wait=true").ok
+    assert first.request("GET", "/metrics").ok  # renews the sizes behind a plan, which are otherwise up to a second old
     new = cluster.add("--spare")
     set_bandwidth(cluster, "256KiB/s")
     until(lambda: len(first.alive()) == 4, "n1 sees n4")
