@@ -57,6 +57,8 @@ def follow(fleet, text):
 
 def test_a_leave_beside_a_dead_node(fleet):
     """The warning comes only if the dead node is to get data. It comes again with the commit and with each refusal, and its plan works."""
+    # Each cluster draws its own ring. On some rings the bound on a node's load moves keys to n4 when a node of another rack leaves.
+    fleet.define("default", "placement: {plugin: placement-rack, options: {slack: 100}}")
     lose(fleet, 4)
     assert "  ! " not in fleet.cli("cluster", "leave", "n8")
     text = fleet.cli("cluster", "leave", "n7")
