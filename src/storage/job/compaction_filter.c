@@ -101,9 +101,7 @@ static bool is_lost(const struct rf_compaction_filter *self, uint64_t token)
 {
     bool lost = self->keeps_all;
     for (uint32_t i = 0; i < self->n_lost; i++) {
-        const struct rf_damage *one = &self->lost[i];
-        lost = lost ||
-               (rf_damage_keeps_dead(one) && one->first_token <= token && one->last_token >= token);
+        lost = lost || rf_damage_keeps_dead(&self->lost[i], token, token);
     }
     return lost;
 }

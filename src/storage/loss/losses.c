@@ -107,9 +107,15 @@ bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
     return covers(damage, rf_sst_info(sst)->file, rf_sst_blocks_of(sst, block));
 }
 
-bool rf_damage_keeps_dead(const struct rf_damage *damage)
+static bool overlaps(const struct rf_damage *damage, uint64_t first_token, uint64_t last_token)
 {
-    return !damage->whole || !damage->recorded;
+    rf_assert(first_token <= last_token);
+    return damage->first_token <= last_token && damage->last_token >= first_token;
+}
+
+bool rf_damage_keeps_dead(const struct rf_damage *damage, uint64_t first_token, uint64_t last_token)
+{
+    return (!damage->whole || !damage->recorded) && overlaps(damage, first_token, last_token);
 }
 
 bool rf_losses_has_block(const struct rf_losses *losses, const struct rf_sst *sst,
@@ -317,8 +323,7 @@ bool rf_losses_unrecorded(const struct rf_losses *losses, uint64_t file)
 
 static bool hides(const struct rf_damage *damage, uint64_t token, uint64_t hlc)
 {
-    return !damage->whole && damage->first_token <= token && damage->last_token >= token &&
-           damage->max_hlc >= hlc;
+    return !damage->whole && overlaps(damage, token, token) && damage->max_hlc >= hlc;
 }
 
 bool rf_losses_hide(const struct rf_losses *losses, uint64_t token, uint64_t hlc)
@@ -367,8 +372,7 @@ bool rf_losses_in_range(const struct rf_losses *losses, uint64_t first_token, ui
     rf_assert(first_token <= last_token);
     for (uint32_t i = 0; i < losses->n_damages; i++) {
         const struct rf_damage *one = &losses->damages[i];
-        found = found ||
-                (!one->whole && one->first_token <= last_token && one->last_token >= first_token);
+        found = found || (!one->whole && overlaps(one, first_token, last_token));
     }
     return found;
 }
@@ -377,9 +381,7 @@ bool rf_losses_keep_dead(const struct rf_losses *losses, uint64_t first_token, u
 {
     bool found = losses->all;
     for (uint32_t i = 0; i < losses->n_damages; i++) {
-        const struct rf_damage *one = &losses->damages[i];
-        found = found || (rf_damage_keeps_dead(one) && one->first_token <= last_token &&
-                          one->last_token >= first_token);
+        found = found || rf_damage_keeps_dead(&losses->damages[i], first_token, last_token);
     }
     return found;
 }

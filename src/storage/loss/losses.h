@@ -96,9 +96,10 @@ struct rf_sst_blocks rf_damage_blocks(const struct rf_damage *damage);
 /* Does the damage cover the file's block? Thread: any. */
 bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
                       const struct rf_sst_extent *block);
-/* Must dead rows of its tokens stay? They may hide rows that can be read again one day. A damage that is recorded as whole lies in an
- * open file, and merges ask that file like any other. Thread: any. */
-bool rf_damage_keeps_dead(const struct rf_damage *damage);
+/* Must dead rows of the token range stay for this damage? They may hide rows that can be read again one day. A damage that is recorded
+ * as whole lies in an open file, and merges ask that file like any other. Thread: any. */
+bool rf_damage_keeps_dead(const struct rf_damage *damage, uint64_t first_token,
+                          uint64_t last_token);
 /* Is the block on record? Then the record decides what it hides. */
 bool rf_losses_has_block(const struct rf_losses *losses, const struct rf_sst *sst,
                          const struct rf_sst_extent *block);
