@@ -157,7 +157,9 @@ def test_rows_travel_both_ways(configured):
     time.sleep(0.3)  # the hint window
     victim.start()
     many(lambda key: victim.put(key, "v"), [f"n3/{i}" for i in range(20)])
-    time.sleep(0.3)
+    # Comparisons leave out the last four seconds. Both nodes ask after their return, so each could fetch the other's rows in a
+    # comparison of its own, and send none. After this wait every comparison covers the rows of both.
+    time.sleep(4)
     other.start()
     for node in (other, victim):
         until(lambda: node.metric("ringfort_repair_rows_received_total") >= 20, f"{node.name} has the rows of its partner")
