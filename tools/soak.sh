@@ -18,7 +18,7 @@ changes) script=soak_changes.py default=10 ;;
 upgrade | racks | careless | clients)
     if [ "$1" = upgrade ]; then script=soak_upgrade.py default=5; else script=../cluster/soak_careless.py default=300; fi
     if [ "$1" = racks ]; then script=soak_racks.py default=9; fi
-    RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-8fd73e1c}")}
+    RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-c3cc3f2f}")}
     export RINGFORT_OLD_BIN ;;
 fleet | sim | timing) ;;
 *) echo "usage: ./dev soak kill|freeze|plugins|grow|fleet|changes|upgrade|racks|careless|clients|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;

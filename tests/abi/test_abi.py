@@ -145,11 +145,13 @@ def test_shipped_plugins_of_abi_2_1(name, tmp_path):
     assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize("name", ["conflict-lww", *(pytest.param(one, marks=pytest.mark.slow) for one in (
-    "compaction-time-window", "conflict-crdt", "conflict-json-merge", "placement-rack", "hook-changelog", "storage-lmdb", "storage-memory"))])
-def test_shipped_plugins_of_0_3(name, tmp_path):
-    """They have ABI 2.2, in which a conflict plugin may have `update`."""
-    done = subprocess.run([BIN / "ringfort", "plugin", "check", kept(f"2.2/{name}.so", tmp_path), "--cases", "3"], cwd=tmp_path,
+PLUGINS_2_2 = sorted(str(path.relative_to(ROOT / "tests/abi")) for path in ROOT.glob("tests/abi/2.2*/*.so"))
+
+
+@pytest.mark.parametrize("path", [pytest.param(one, marks=() if one == "2.2-c3cc3f2f/conflict-lww.so" else pytest.mark.slow) for one in PLUGINS_2_2])
+def test_shipped_plugins_of_abi_2_2(path, tmp_path):
+    """Releases 0.3.0 and 0.4.0 have ABI 2.2, in which a conflict plugin may have `update`."""
+    done = subprocess.run([BIN / "ringfort", "plugin", "check", kept(path, tmp_path), "--cases", "3"], cwd=tmp_path,
                           capture_output=True, text=True)
     assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
 

@@ -293,7 +293,7 @@ def test_a_unit_begins_afresh(site, node, tmp_path):
 
 @pytest.mark.scenario
 @pytest.mark.parametrize("kind", ["plain", "encrypted"])
-@pytest.mark.parametrize("kept", ["1", *(pytest.param(one, marks=pytest.mark.slow) for one in ("f701b920", "2")), "8fd73e1c"])
+@pytest.mark.parametrize("kept", ["1", *(pytest.param(one, marks=pytest.mark.slow) for one in ("f701b920", "2", "8fd73e1c")), "c3cc3f2f"])
 def test_a_kept_repository(site, node, tmp_path, kept, kind):
     """tests/stored/README.md says what it has."""
     with tarfile.open(pathlib.Path(__file__).parents[1] / f"stored/backups/{kept}.tar.gz") as archive:

@@ -1,6 +1,7 @@
 """The kept data directories and snapshots of each release (tests/stored) open whole, with their own configuration files. A
 directory with a file of a later release is refused, and stays as it is."""
 import hashlib
+import itertools
 import json
 import pathlib
 import re
@@ -19,7 +20,7 @@ from harness.transfer import run
 STORED = pathlib.Path(__file__).parents[1] / "stored"
 RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))
 EARLY = "6b3692d"
-CURRENT = "8fd73e1c"  # today's build writes these formats, so its smoke tests cover them
+CURRENT = "c3cc3f2f"  # today's build writes these formats, so its smoke tests cover them
 # The default tier opens the newest archive, and the only one that must be converted.
 MARKED = [pytest.param(one, marks={EARLY: pytest.mark.smoke, CURRENT: ()}.get(one, pytest.mark.slow)) for one in RELEASES]
 
@@ -40,6 +41,11 @@ class Kept(Cluster):
     def edit(self, change):
         for config in (node.dir / "ringfort.yaml" for node in self.nodes):
             config.write_text(change(config.read_text()))
+
+    def turn_clocks_back(self):
+        """Sets the nodes' clocks to just after the time at which the data was made."""
+        offset_ms = self.expected["made_at_ms"] + 10000 - int(time.time() * 1000)
+        self.edit(lambda text: text + f"clock: {{test_offset: {offset_ms}ms}}\n")
 
     def verify(self, path):
         return self.cli("storage", "verify", path, check=False)
@@ -137,14 +143,29 @@ def test_hints_and_idempotency_keys(release):
     """Both expire, so the clocks are set to the time at which the data was made."""
     with Kept(release) as cluster:
         n1, n2, n3 = cluster.nodes
-        offset_ms = cluster.expected["made_at_ms"] + 10000 - int(time.time() * 1000)
-        cluster.edit(lambda text: text + f"clock: {{test_offset: {offset_ms}ms}}\n")
+        cluster.turn_clocks_back()
         cluster.start_all()
         until(lambda: n1.metric("ringfort_hints_replayed_total") + n2.metric("ringfort_hints_replayed_total") >= 5, "the hints are delivered")
         assert len(cluster.expected["keyed"]) == 3
         for write in cluster.expected["keyed"]:  # in a table file, and in the log
             again = answered(lambda write=write: n3.request("POST", "/api/v1/item", json=write["body"], headers=write["headers"]))
             assert again.json()["version"] == write["version"], again.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("archive", "shape"), [("c3cc3f2f", {}), ("regions/c3cc3f2f", {"nodes": 2, "regions": 2})], ids=["one-region", "regions"])
+def test_completions(archive, shape):
+    """A retried update or conditional write gets the response that the old release gave, and does not take effect again."""
+    with Kept(archive, **shape) as cluster:
+        cluster.turn_clocks_back()
+        cluster.start_all()
+        assert len(cluster.expected["completed"]) >= 8
+        for node, first in zip(itertools.cycle(cluster.nodes), cluster.expected["completed"]):
+            again = answered(lambda node=node, first=first: node.request(**first["request"]))
+            assert (again.status_code, again.headers.get("ETag")) == (first["status"], first["etag"]), again.text
+            assert not again.ok or again.text == first["body"]
+        assert_items(cluster.nodes[0], {table: {key: item for key, item in items.items() if key.startswith("completed")}
+                                        for table, items in cluster.expected["items"].items()})
 
 
 @pytest.mark.slow

@@ -1,5 +1,5 @@
 """`./dev soak clients`: the clients and the command line of the last release work with these nodes, and these work with its nodes,
-except that `changes` asks for a newer one.
+except that `changes` asks for a newer node than 0.3.0.
 RINGFORT_OLD_BIN is build/release/bin within the sources of that release."""
 import json
 import os
@@ -9,13 +9,17 @@ import sys
 
 from harness.cli_driver import CliDriver
 from harness.clients import options
-from harness.cluster import BIN, ROOT, Cluster, until
+from harness.cluster import BIN, ROOT, Cluster, release_of, until
 from harness.drivers import CLIENTS, GO, GO_ENVIRONMENT, Driver, Printer
 from harness.proxy import Proxy
 from harness.transfer import environment, lines, values_in
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
 NEEDS_NEWER = "needs a node of release 0.4.0"
+
+
+def serves_feed(cluster):
+    return release_of(cluster.programs) != "0.3.0"
 
 
 class DriverOf(Driver):
@@ -63,7 +67,7 @@ def check_commands(programs, cluster):
     assert values_in(run("export", "--prefix", "moved")) == {"moved": "1"} and run("ls", "--prefix", "moved") == "moved\n"
     assert run("watch", "moved", "--limit", "1") == "put\tmoved\t1\n"
     feed = subprocess.run([programs / "ringfort", "changes", "--once"], env=environment(cluster), text=True, capture_output=True, timeout=120, check=False)
-    assert (feed.returncode == 0 and '"moved"' in feed.stdout) if cluster.programs == BIN else (feed.returncode == 1 and NEEDS_NEWER in feed.stderr), feed
+    assert (feed.returncode == 0 and '"moved"' in feed.stdout) if serves_feed(cluster) else (feed.returncode == 1 and NEEDS_NEWER in feed.stderr), feed
     assert "n4" in run("status") and "default" in run("table", "ls")
     run("backup", "create", "--to", cluster.dir / "backup")
 
@@ -90,7 +94,7 @@ def check(sources, programs, cluster):
         with client(name) as store:
             check_items(store, node, f"of-{name}")
             if name != "cli":
-                check_library(store, f"of-{name}", has_feed=cluster.programs == BIN)
+                check_library(store, f"of-{name}", has_feed=serves_feed(cluster))
         with Proxy(cluster) as proxy, client(name, urls=[proxy.url]) as store:
             lose_a_success(proxy)
             line = store.ask("incr", key=f"once-{name}", by=1)

@@ -18,7 +18,7 @@ import time
 import uuid
 
 from harness.clients import run
-from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, until
+from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, release_of, until
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
 from harness.feeds import Reader, listed
 from harness.regions import redefine, replication
@@ -30,11 +30,6 @@ from harness.updates import patch
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
 TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
 RESTING = [f"resting/{i}" for i in range(1000)]  # written by the old release; every tenth is deleted again
-
-
-def release_of(programs):
-    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([programs / "ringfortd", "--version"], text=True))[0]
-
 
 # 0.2.0 has engines and key groups, and the counters and carts use them.
 if release_of(OLD) != "0.1.0":

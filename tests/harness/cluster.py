@@ -75,6 +75,12 @@ def has_change_log(programs):
     return programs == BIN or "change_log" in subprocess.run([programs / "ringfort", "config", "defaults"], text=True, capture_output=True).stdout
 
 
+@functools.cache
+def release_of(programs):
+    """The version of a build, such as "0.4.0"."""
+    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([programs / "ringfortd", "--version"], text=True))[0]
+
+
 def clear_tls_errors(spare=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)):
     """Python 3.13 raises the error of a failed write again when the thread next reads from another connection. This call makes it forget."""
     with contextlib.suppress(ssl.SSLError):

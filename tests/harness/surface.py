@@ -174,5 +174,6 @@ if __name__ == "__main__":
     assert commit in RELEASES, f"surface_calls.py has no calls for {commit}"
     # What an answer has only now and then is no promise.
     lines = set.intersection(*(surface(tree / "build/release/bin", tree, commit) for _ in range(3)))
-    lines = {line for line in lines if not re.match(r"(answer|run) .*\.figures", line)}  # these come after a node's first seconds
+    # These fields differ in a node's first seconds.
+    lines = {line for line in lines if not re.match(r"(answer|run) .*\.(figures|plugin_versions_unknown\[\])", line)}
     (RECORDED / f"{commit}.txt").write_text("".join(f"{line}\n" for line in sorted(lines)))

@@ -270,4 +270,39 @@ def calls_of_8fd73e1c(probe):
         probe.lines |= far.lines
 
 
-RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2, "f701b920": calls_of_f701b920, "8fd73e1c": calls_of_8fd73e1c}
+def items_of_c3cc3f2f(probe):
+    items, changes = "/api/v1/tables/default/items", "/api/v1/tables/default/changes"
+    for label in ("first", "again"):
+        probe.ask(f"PUT {items}/cup", '{"stock":1}', {"Idempotency-Key": "create", "If-None-Match": "*"}, label)
+        probe.ask(f"PATCH {items}/cup", '[{"op":"incr","path":"/stock","value":-1,"min":0}]', {"Idempotency-Key": "sale"}, label)
+    probe.ask(f"PATCH {items}/cup", '[{"op":"incr","path":"/stock","value":-1,"min":0}]', label="sold out")
+    probe.ask(f"PATCH {items}/cup", '{"colour":"red"}', {"Content-Type": "application/merge-patch+json"})
+    probe.ask(f"GET {items}?prefix=cup&consistency=eventual&values=true")
+    page = probe.ask(f"POST {changes}?prefix=cup", {}).json()
+    probe.ask(f"POST {changes}?prefix=cup&wait=1s", {"cursor": page["cursor"]})
+    probe.ask(f"POST {changes}", {"cursor": "wrong"}, label="with a wrong cursor")
+    probe.run("import --table again --exact", probe.run("changes --prefix cup --once"))
+    probe.run("import --from dynamodb --key-field id --key-field n --pad n=4", '{"Item":{"id":{"S":"cup"},"n":{"N":"1"}}}\n')
+    probe.run("import --from mongodb", '{"_id":{"$oid":"507f1f77bcf86cd799439011"},"n":1}\n')
+    for line in ("ls --prefix cup --eventual -o json", "export --prefix cup --eventual", "get cup --deadline 30s --tries 2 --late-after 1s -o json"):
+        probe.run(line)
+
+
+def calls_of_c3cc3f2f(probe):
+    items_of_c3cc3f2f(probe)
+    for query in ("nodes=n2", "nodes=n2,n3&ignore_tables=orders", "nodes=absent"):
+        probe.ask(f"GET {ADMIN}/can-stop?{query}")
+    for line in ("cluster can-stop n2 --wait 60s", "cluster can-stop n2 n3", "ring plan --placement placement-copysets",
+                 "backup create --to degraded --degraded", "backup ls --from degraded", "backup verify --from degraded"):
+        probe.run(f"{line} -o json")
+    probe.node.configure({"audit.file": "audit.log", "audit.read": "[default]", "audit.write": "[default]"})
+    probe.ask(f"POST {ADMIN}/config/reload", label="with an audit log")
+    log = probe.node.dir / "audit.log"
+    until(lambda: probe.node.get("cup").ok and log.exists() and " op=get " in log.read_text(), "n1 has audited a read")
+    line = next(line for line in log.read_text().splitlines() if " op=get " in line)
+    probe.note("audit get", re.findall(r"(\w+)=", line))
+    probe.ask(f"GET {ADMIN}/status", label="with an audit log")
+
+
+RELEASES = {"6b3692d": calls_of_6b3692d, "6b49e7c2": calls_of_6b49e7c2, "f701b920": calls_of_f701b920, "8fd73e1c": calls_of_8fd73e1c,
+            "c3cc3f2f": calls_of_c3cc3f2f}

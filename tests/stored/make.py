@@ -33,6 +33,7 @@ SECTIONED_FILES = {"sections": "compression: none\n", "zstd": "compression: zstd
 ENGINE_FILES = {"lmdb": "storage: {plugin: storage-lmdb, options: {max_size: 1GiB}}\n"}
 GROUPS = 'key_groups: {delimiter: "-", parts: 1}\n'
 GROUPED_FILES = {"groups": GROUPS + "compression: none\n", "lmdb-groups": GROUPS + ENGINE_FILES["lmdb"]}
+COPYSET_FILES = {"copysets": "replication: {n: 2}\nplacement: {plugin: placement-copysets}\n"}
 # Its rows stay in the logs and in the snapshots; a kill takes those that a flush has given to the engine.
 MEMORY_FILE = "storage: {plugin: storage-memory}\n"
 ONLINE = {
@@ -63,6 +64,9 @@ class Maker:
         self.files |= ENGINE_FILES | GROUPED_FILES if self.sectioned and release != "0.2.0-sst7" else {}
         self.in_memory = self.scrubs and not release.startswith("0.2.0")
         self.has_feed = self.in_memory and release != "f701b920"  # and updates, stamped writes and regions
+        self.has_completions = self.has_feed and release != "8fd73e1c"  # and placement-copysets
+        self.files |= COPYSET_FILES if self.has_completions else {}
+        self.completed = []
         self.session = requests.Session()
         self.session.trust_env = False
 
@@ -136,7 +140,25 @@ class Maker:
             self.stamp(f"r{number}-stamped")
             self.cli("incr", "r-updated")
             self.keys["default"].add("r-updated")
+        if self.has_completions:
+            self.write_completions(number)
         time.sleep(1.5)
+
+    def complete(self, method, key, body, status, table="default", node=0, **headers):
+        """An update or a conditional write with an idempotency key. Its response is recorded, because a retry must get the same one."""
+        request = {"method": method, "path": f"/api/v1/tables/{table}/items/{key}", "data": body,
+                   "headers": {"Idempotency-Key": f"completion-{len(self.completed)}", **headers}}
+        answer = self.call(node, **request)
+        assert answer.status_code == status, answer.text
+        self.keys.setdefault(table, set()).add(key)
+        self.completed.append({"request": request, "status": status, "etag": answer.headers.get("ETag"), "body": answer.text})
+
+    def write_completions(self, number):
+        """The completions of an item's last two writes are in its Paxos record, and earlier ones have records of their own."""
+        for node in range(3):
+            self.complete("PATCH", "completed", '[{"op":"incr","path":""}]', 200, node=node)
+        self.complete("PATCH", "completed", '[{"op":"incr","path":"","value":-100,"min":0}]', 409)
+        self.complete("PUT", f"completed-{number}", "first", 201, **{"If-None-Match": "*"})
 
     def stamp(self, key):
         headers = {"Idempotency-Key": key, "Ringfort-Stamp": str(time.time_ns() // 1000)}
@@ -248,7 +270,7 @@ class Maker:
         time.sleep(1.5)
         self.cli("dev", "kill", "n1")
         self.cli("dev", "kill", "n2")
-        return expected | {"keyed": self.keyed, "made_at_ms": int(time.time() * 1000), "port": PORT}
+        return expected | {"keyed": self.keyed, "completed": self.completed, "made_at_ms": int(time.time() * 1000), "port": PORT}
 
 
 class RegionsMaker(Maker):
@@ -264,6 +286,9 @@ class RegionsMaker(Maker):
             for i in range(12):
                 self.put(table, f"r0-{i}", f"{table} {i}", node=i % 4)
         self.put("counter", "k", "1")
+        for table in ("home", "global") if self.has_completions else ():
+            for node in range(4):
+                self.complete("PATCH", "completed", '[{"op":"incr","path":""}]', 200, table=table, node=node)
         until(lambda: self.read_all(0) == self.read_all(2))
         items, feeds = self.read_all(), [self.follow(node) for node in (0, 2)]
         self.on_all("flush")
@@ -284,7 +309,7 @@ class RegionsMaker(Maker):
         for name in self.nodes:
             self.cli("dev", "kill", name)
         self.cli("dev", "heal")  # it only changes their files now
-        return {"items": items, "feeds": feeds, "port": PORT}
+        return {"items": items, "feeds": feeds, "completed": self.completed, "made_at_ms": int(time.time() * 1000), "port": PORT}
 
 
 def anonymous(info):
