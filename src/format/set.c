@@ -685,6 +685,14 @@ static bool is_kept(const struct selection *self, uint32_t i)
     return self->keeps != NULL ? self->keeps[i] : expiry_ms == 0 || expiry_ms > self->wall_ms;
 }
 
+/* While a value remains, the entries of all later writes remain too. A rebuilt replica that has lost the delete of a later value could
+ * otherwise take that value for the replacement of the older one, and keep it (never_included). */
+static bool is_forgotten(const struct selection *self, struct rf_set_seen seen)
+{
+    return seen.seen <= self->floor && seen.gone <= self->floor &&
+           (self->set->n_values == 0 || seen.seen <= rf_set_value_at(self->set, 0).dot.hlc);
+}
+
 static void put_selection(struct put *put, const struct selection *self)
 {
     for (uint32_t i = 0; i < self->set->n_seen; i++) {
@@ -701,7 +709,7 @@ static void put_selection(struct put *put, const struct selection *self)
         } else if (loses && seen.store == 0) {
             seen.gone = seen.seen; /* `gone` was the writer of the expired value */
         }
-        if (has_values || seen.seen > self->floor || seen.gone > self->floor) {
+        if (has_values || !is_forgotten(self, seen)) {
             put_seen(put, seen);
         }
     }

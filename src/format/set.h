@@ -103,7 +103,7 @@ RF_CHECKED struct rf_result rf_set_drop_unknown(const struct rf_row *row,
                                                 const struct rf_row *known, uint64_t floor,
                                                 struct rf_row *ret_row);
 /* Leaves out what was seen of stores that have no value left, when their writes and what replaced them are not above `floor`: nobody
- * may have an older value then. ret_row has version 0 when nothing is left. The result else as of rf_row_join. Rows without
+ * may have an older value then. Writes after the oldest remaining value are not forgotten. ret_row has version 0 when nothing is left. The result else as of rf_row_join. Rows without
  * RF_ROW_SET stay as they are. */
 RF_CHECKED struct rf_result rf_set_drop_settled(const struct rf_row *row, uint64_t floor,
                                                 struct rf_row *ret_row);

@@ -96,6 +96,31 @@ static void missed_values_stay_beside_later_writes(void **state)
     rf_blob_drop(less.blob);
 }
 
+/* L2: a rebuilt replica has lost the delete of a value, and also has a write that has reached no other replica. Its row cannot tell which
+ * of the two has replaced an older value that the others still have. So those must remember the delete as long as they have that value. */
+static void deleted_values_stay_deleted_beside_missed_writes(void **state)
+{
+    struct rf_row first = empty(), deleted = empty(), rebuilt = empty(), purged, less;
+    (void)state;
+    write_value(&first, 1, 10, "first", NULL);
+    write_value(&deleted, 2, 20, "deleted", NULL);
+    struct rf_row known = join(&first, &deleted);
+    write_value(&known, 1, 25, "later", NULL);
+    replace(&rebuilt, join(&rebuilt, &known));
+    write_value(&known, 2, 30, NULL, &deleted);
+    assert_rc_ok(rf_set_drop_settled(&known, 35, &purged));
+    write_value(&rebuilt, 3, 40, "missed", &first);
+    assert_rc_ok(rf_set_drop_unknown(&rebuilt, &purged, 100, &less));
+    replace(&less, join(&less, &purged));
+    assert_null(strstr(values_of(&less), "deleted"));
+    assert_non_null(strstr(values_of(&less), "missed"));
+    assert_non_null(strstr(values_of(&less), "later"));
+    struct rf_row *rows[] = {&first, &deleted, &rebuilt, &known, &purged, &less};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        rf_blob_drop(rows[i]->blob);
+    }
+}
+
 /* L2: the owners have forgotten a deleted value. A client then writes with a context from before that value. That does not look as if
  * the owners had missed the value, so a backup does not bring it back. */
 static void old_contexts_bring_nothing_back(void **state)
@@ -405,6 +430,7 @@ int main(void)
         cmocka_unit_test(settled_writes_are_forgotten),
         cmocka_unit_test(unknown_values_go_unless_they_were_missed),
         cmocka_unit_test(missed_values_stay_beside_later_writes),
+        cmocka_unit_test(deleted_values_stay_deleted_beside_missed_writes),
         cmocka_unit_test(old_contexts_bring_nothing_back),
         cmocka_unit_test(oldest_news_of_a_row),
         cmocka_unit_test(rows_without_history_are_joined),
