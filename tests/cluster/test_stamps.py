@@ -6,8 +6,9 @@ import pytest
 import ringfort
 from harness.clients import options, run
 from harness.cluster import Cluster, until
+from harness.settings import SHORT_TIMEOUT
 from harness.shipped import offered_time, proxy
-from harness.tables import make_table
+from harness.tables import apply, make_table
 
 SIBLINGS = "conflict: {plugin: conflict-siblings}"
 
@@ -92,6 +93,21 @@ def test_tables_without_stamps(four, table, setting):
     mixed = batch(first, stamp, {**read, "table": table}, read)
     assert mixed.ok and "Ringfort-Time" not in mixed.headers and "Ringfort-Time" in batch(first, stamp, read).headers
     assert "Ringfort-Time" in first.request("GET", "/api/v1/tables/default/items").headers
+
+
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_TIMEOUT)
+def test_a_stamp_for_a_table_with_siblings_needs_all_replicas(cluster):
+    """A copy of the request that only the frozen replica has stored would become a sibling of the repeated write."""
+    first, _, frozen = cluster.nodes
+    make_table(cluster, "siblings", SIBLINGS)
+    make_table(cluster, "unordered", "read_repair: background")
+    stamp = until(lambda: offered_time(first), "the node offers its time")
+    frozen.freeze()
+    answers = [first.request("PUT", f"/api/v1/tables/{table}/items/a", data="v", headers={"Idempotency-Key": "k", "Ringfort-Stamp": str(stamp)})
+               for table in ("siblings", "unordered")]
+    frozen.thaw()
+    assert list(map(refusal, answers)) == [(409, "RF-STAMP-IN-DOUBT", "unknown"), (400, "RF-STAMP-UNSUPPORTED", "not_applied")]
 
 
 def test_bench_falls_back(four):
@@ -206,6 +222,32 @@ def test_the_table_is_made_anew_with_siblings(story, lost):
     story.steps = [lambda send: None] * lost + [change]
     assert story.play("a", "b") == ["unknown" if lost else "ok", "ok"]
     assert story.stamped() == [True, bool(lost), False]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("call", ["a", ["a"]], ids=["put", "batch"])
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["kept", "deleted"])
+def test_a_doubled_write_does_not_fall_back_after_the_table_has_changed(story, call, is_deleted):
+    """The proxy's first copy succeeds, and the client sees only the response to the second one."""
+    def double(send):
+        assert send(0).ok
+        assert not is_deleted or story.node.delete("a", table=story.table).ok
+        assert apply(story.node, f"version: 1\ntable: {story.table}\nread_repair: background\n", story.table).ok
+        return send(1)
+    story.steps = [double]
+    assert story.play(call, "b") == ["unknown", "ok"]
+    assert story.stamped()[-1] is False and all(story.stamped()[:-1])
+    assert story.node.get("a", table=story.table, consistency="strong").status_code == (404 if is_deleted else 200)
+
+
+@pytest.mark.slow
+def test_a_write_below_a_newer_one_falls_back_after_the_table_has_changed(story):
+    def change(send):
+        story.write_above("a")
+        assert apply(story.node, f"version: 1\ntable: {story.table}\nread_repair: background\n", story.table).ok
+        return send(1)
+    story.steps = [change]
+    assert story.play("a") == ["ok"] and story.value("a") == b"mine"
 
 
 @pytest.mark.slow

@@ -15,8 +15,10 @@ extern const struct rf_slot_ops
 extern const struct rf_slot_ops
     rf_update_ops; /* writes to tables with siblings, until one owner has
                                                   performed them */
-extern const struct rf_slot_ops rf_stamped_ops;  /* stamped writes, until the replicas have voted */
-extern const struct rf_slot_ops rf_read_one_ops; /* eventual */
+extern const struct rf_slot_ops rf_stamped_ops; /* stamped writes, until the replicas have voted */
+/* Stamped writes to a table that does not support them. */
+extern const struct rf_slot_ops rf_stamp_refusal_ops;
+extern const struct rf_slot_ops rf_read_one_ops;    /* eventual */
 extern const struct rf_slot_ops rf_read_quorum_ops; /* strong */
 extern const struct rf_slot_ops rf_list_ops;        /* a page of a listing */
 

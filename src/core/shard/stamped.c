@@ -31,9 +31,6 @@ uint64_t rf_shard_stamp_time_us(const struct rf_shard *shard, const struct rf_ta
 static enum rf_rc refusal(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     uint64_t stamp_ms = rf_hlc_ms(slot->op.row.version.hlc);
-    if (!rf_table_takes_stamps(slot->table)) {
-        return RF_STAMP_UNSUPPORTED;
-    }
     if (stamp_ms > shard->now.wall_ms + shard->config.max_ahead_ms) {
         return RF_STAMP_AHEAD;
     }
@@ -68,6 +65,11 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     if (refused != RF_OK) {
         slot->may_apply = slot->may_apply || refused == RF_STAMP_TOO_OLD; /* by an earlier try */
         end(shard, slot, refused);
+        return;
+    }
+    if (!rf_table_takes_stamps(slot->table)) {
+        slot->ops = &rf_stamp_refusal_ops;
+        slot->ops->start(shard, slot);
         return;
     }
     rf_hlc_observe(&shard->clock, slot->op.row.version.hlc, shard->now.wall_ms);
