@@ -126,9 +126,9 @@ output=$(runs | tools/side_by_side.sh) || { printf '%s\n' "$output"; exit 1; }
 printf '%s\n' "$output"
 # The runs must reach what they are for: expired hints (S44), rows that comparisons brought, purged rows, rebuilt losses, backups, restores,
 # storage engines that roll back, stamps that are passed, digests of listings that match and that do not, changes that are read after a
-# power cut, gaps, and retries of updates. The few seeds of `commit` may miss one of these by chance.
+# power cut, gaps, retries of updates, and rows that vanish before their Paxos records. The few seeds of `commit` may miss one of these by chance.
 [ "$mode" != commit ] || exit 0
-for counter in hints_expired repaired purged rebuilt_losses backups restores unfilled rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled; do
+for counter in hints_expired repaired purged rebuilt_losses backups restores unfilled rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled vanished; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

@@ -148,9 +148,10 @@ bool rf_completions_find(struct rf_slice list, const struct rf_idem *key,
 }
 
 struct rf_result rf_completions_wrap(const struct rf_buf *list, const struct rf_idem *ballot,
-                                     struct rf_row *ret_row)
+                                     uint64_t lost_ms, struct rf_row *ret_row)
 {
     struct rf_row row = {.version = ballot->ballot,
+                         .expiry_ms = lost_ms,
                          .key = rf_slice(ballot->hash, RF_IDEM_HASH),
                          .value = rf_buf_slice(list)};
     return list->failed ? rf_result(RF_NO_MEMORY) : rf_row_copy(&row, ret_row);

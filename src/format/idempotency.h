@@ -52,6 +52,14 @@ struct rf_idem_record {
     uint64_t          token; /* of the item */
 };
 
+/* When the write began, as a hybrid clock value. Its version does not tell that if a client chose it, or if it lies in the future. */
+static inline uint64_t rf_idem_record_began_hlc(const struct rf_idem_record *record)
+{
+    return record->version.writer != 0 && record->version.hlc < record->ballot.hlc
+               ? record->version.hlc
+               : record->ballot.hlc;
+}
+
 /* The record of a row that is stored under a ballot. The row borrows idem->hash and ret_value.
  * @param token of the item, and so of the record */
 void rf_idem_record_make(const struct rf_idem *idem, uint64_t token, const struct rf_row *row,

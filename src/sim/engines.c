@@ -22,7 +22,7 @@ struct shard {
 struct rf_sim_engines {
     struct rf_fake_engine fake;
     uint64_t              table;
-    struct rf_engine     *engines[CHOICES], *of_neighbour;
+    struct rf_engine     *engines[CHOICES], *of_neighbour, *of_cache;
     uint32_t              named;
     bool                  is_disturbed; /* since it was last healed */
     struct rf_db         *db;           /* NULL while the node is down */
@@ -51,12 +51,13 @@ struct rf_sim_engines *rf_sim_engines_new(uint64_t seed, uint64_t table)
     self->engines[SECOND] = rf_fake_engine_load(&self->fake, "second", table, false);
     self->engines[VOLATILE] = rf_fake_engine_load(&self->fake, "volatile", table, true);
     self->of_neighbour = rf_fake_engine_load(&self->fake, "volatile", RF_SIM_VOLATILE, true);
+    self->of_cache = rf_fake_engine_load(&self->fake, "volatile", RF_SIM_CACHE, true);
     return self;
 }
 
-struct rf_engine *rf_sim_engines_of_neighbour(struct rf_sim_engines *self)
+struct rf_engine *rf_sim_engines_of_neighbour(struct rf_sim_engines *self, uint64_t table)
 {
-    return self->of_neighbour;
+    return table == RF_SIM_CACHE ? self->of_cache : self->of_neighbour;
 }
 
 void rf_sim_engines_free(struct rf_sim_engines *self)
@@ -68,6 +69,7 @@ void rf_sim_engines_free(struct rf_sim_engines *self)
         rf_engine_drop(self->engines[i]);
     }
     rf_engine_drop(self->of_neighbour);
+    rf_engine_drop(self->of_cache);
     rf_fake_engine_fini(&self->fake);
     rf_mem_free(self);
 }

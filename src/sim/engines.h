@@ -16,7 +16,7 @@ struct rf_sim_engines;
 struct rf_sim_engines *rf_sim_engines_new(uint64_t seed, uint64_t table);
 void                   rf_sim_engines_free(struct rf_sim_engines *self); /* NULL is allowed */
 /* The engine of RF_SIM_VOLATILE; borrowed. */
-struct rf_engine *rf_sim_engines_of_neighbour(struct rf_sim_engines *self);
+struct rf_engine *rf_sim_engines_of_neighbour(struct rf_sim_engines *self, uint64_t table);
 /* The node has started, with its table. */
 void rf_sim_engines_start(struct rf_sim_engines *self, struct rf_db *db, uint32_t n_shards);
 /* The process dies: calls under way may still arrive, and are then given up. */

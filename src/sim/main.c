@@ -368,6 +368,7 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->conflicts += one->conflicts;
     sum->folded += one->folded;
     sum->recalled += one->recalled;
+    sum->vanished += one->vanished;
     sum->unsure += one->unsure;
     sum->too_hard += one->too_hard;
     sum->read_repairs += one->read_repairs;
@@ -430,23 +431,24 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            " rollbacks=%" PRIu64 " hedges=%" PRIu64 " fetches=%" PRIu64 " list_digests=%" PRIu64
            " list_fetches=%" PRIu64 " restamps=%" PRIu64 " keyed=%" PRIu64 " keyed_retries=%" PRIu64
            " replays=%" PRIu64 " conflicts=%" PRIu64 " folded=%" PRIu64 " recalled=%" PRIu64
-           " stamped=%" PRIu64 " passed=%" PRIu64 " unsure=%" PRIu64 " too_hard=%" PRIu64
-           " read_repairs=%" PRIu64 " hints_stored=%" PRIu64 " hints_replayed=%" PRIu64
-           " hints_expired=%" PRIu64 " compared=%" PRIu64 " repaired=%" PRIu64 " purged=%" PRIu64
-           " given_up=%" PRIu64 " backups=%" PRIu64 " restores=%" PRIu64 " degraded=%" PRIu64
-           " unfilled=%" PRIu64 " explained=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
-           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " vanished=%" PRIu64 " stamped=%" PRIu64 " passed=%" PRIu64 " unsure=%" PRIu64
+           " too_hard=%" PRIu64 " read_repairs=%" PRIu64 " hints_stored=%" PRIu64
+           " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64 " compared=%" PRIu64
+           " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64 " backups=%" PRIu64
+           " restores=%" PRIu64 " degraded=%" PRIu64 " unfilled=%" PRIu64 " explained=%" PRIu64
+           " events=%" PRIu64 " messages=%" PRIu64 " digest=%016" PRIx64
+           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
            sum->reads_checked, sum->crashes, sum->partitions, sum->cuts, sum->regions_lost,
            sum->layouts, sum->commands, sum->disks_lost, sum->renewed, sum->late_requests,
            sum->flushes, sum->cold_reads, sum->damages, sum->rebuilt_losses, sum->feed_survivors,
            sum->feed_gaps, sum->batches, sum->rollbacks, sum->hedges, sum->fetches,
            sum->list_digests, sum->list_fetches, sum->restamps, sum->keyed, sum->keyed_retries,
-           sum->replays, sum->conflicts, sum->folded, sum->recalled, sum->stamped, sum->passed,
-           sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored, sum->hints_replayed,
-           sum->hints_expired, sum->compared, sum->repaired, sum->purged, sum->given_up,
-           sum->backups, sum->restores, sum->degraded, sum->unfilled, sum->explained, sum->events,
-           sum->messages, sum->digest, (double)sum->simulated_us / 1e6, seconds,
+           sum->replays, sum->conflicts, sum->folded, sum->recalled, sum->vanished, sum->stamped,
+           sum->passed, sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored,
+           sum->hints_replayed, sum->hints_expired, sum->compared, sum->repaired, sum->purged,
+           sum->given_up, sum->backups, sum->restores, sum->degraded, sum->unfilled, sum->explained,
+           sum->events, sum->messages, sum->digest, (double)sum->simulated_us / 1e6, seconds,
            (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {

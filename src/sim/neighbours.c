@@ -129,8 +129,8 @@ static void read_deleted(struct rf_sim *sim)
     advance_all(sim, RF_SIM_DELETED);
 }
 
-/* Two owners crash as a third begins to leave. No disk is lost, so the move must end without an operator. */
-static void crash_during_leave(struct rf_sim *sim)
+/* An owner leaves, and up to two others crash as it begins. No disk is lost, so the move must end without an operator. */
+static void leave(struct rf_sim *sim, uint32_t n_crashes)
 {
     struct rf_sim_node *owners[3];
     uint32_t            n = 0;
@@ -152,7 +152,7 @@ static void crash_during_leave(struct rf_sim *sim)
         }
         rf_sim_until(sim, sim->now_us + 1000);
     }
-    for (uint32_t i = 0; i < 2; i++) {
+    for (uint32_t i = 0; i < n_crashes; i++) {
         rf_sim_node_crash(sim, owners[i]);
         rf_sim_node_start(sim, owners[i]);
     }
@@ -160,7 +160,7 @@ static void crash_during_leave(struct rf_sim *sim)
         rf_sim_until(sim, sim->now_us + STEP_US);
     }
     if (rf_map_is_moving(&sim->map)) {
-        rf_sim_violation(sim, "a leave never ends after two nodes have crashed");
+        rf_sim_violation(sim, "a leave never ends after %u nodes have crashed", n_crashes);
     }
     rf_sim_settle(sim);
 }
@@ -170,8 +170,9 @@ void rf_sim_play_blackout(struct rf_sim *sim)
     read_deleted(sim);
     advance_all(sim, RF_SIM_UNUSED);
     if (rf_sim_is_operated(sim)) {
-        crash_during_leave(sim);
+        leave(sim, 2);
     }
+    rf_sim_advance_vanishing(sim, RF_SIM_TO_UPDATE);
     advance_all(sim, RF_SIM_WRITTEN);
     rf_sim_until(sim, sim->now_us + (uint64_t)RF_SIM_NEIGHBOUR_GRACE_MS * 3000);
     for (uint32_t i = 1; i < sim->n_nodes; i++) {
@@ -193,4 +194,8 @@ void rf_sim_play_blackout(struct rf_sim *sim)
         read_deleted(sim);
         rf_sim_until(sim, sim->now_us + (uint64_t)3 * STEP_US);
     }
+    if (rf_sim_is_operated(sim)) {
+        leave(sim, 0); /* new owners get the Paxos records of the lost rows */
+    }
+    rf_sim_advance_vanishing(sim, RF_SIM_UPDATED);
 }

@@ -498,6 +498,7 @@ void rf_sim_accept_loss(struct rf_sim *sim)
 {
     struct rf_event event = {.kind = RF_EV_REPAIR, .as.repair.command = RF_REPAIR_ACCEPT_LOSS};
     rf_sim_forget_neighbours(sim);
+    rf_sim_excuse_vanishing(sim);
     rf_sim_folds_excuse(sim);
     for (uint32_t i = 0; i < sim->n_nodes; i++) {
         if (sim->nodes[i].up) {

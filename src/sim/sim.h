@@ -57,6 +57,7 @@ struct rf_sim_result {
         conflicts;             /* writes with an idempotency key; completed under the version of
                                            a former request; refused for another content */
     uint64_t folded, recalled; /* tries of updates that got an outcome; that of another try */
+    uint64_t vanished; /* rows that were purged or lost before their Paxos records expired */
     uint64_t keyed_retries;
     uint64_t stamped, passed; /* stamped writes; those whose client heard that it may fall back */
     uint64_t crashes, partitions;

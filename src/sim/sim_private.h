@@ -142,6 +142,18 @@ struct rf_sim_neighbour {
     uint64_t          since_us;
 };
 
+/* A key whose row vanishes before its Paxos record; vanishing.c. */
+#define RF_SIM_VANISHING 48u
+#define RF_SIM_VANISHER (RF_SIM_NEIGHBOUR + (uint64_t)RF_SIM_NEIGHBOURS * RF_SIM_STAGES)
+enum rf_sim_vanishing_stage { RF_SIM_TO_WRITE, RF_SIM_TO_DELETE, RF_SIM_TO_UPDATE, RF_SIM_UPDATED };
+struct rf_sim_vanishing {
+    enum rf_sim_vanishing_stage stage;
+    bool                        is_deleted;
+    uint32_t                    refusals; /* of its updates, after the faults */
+    uint64_t                    since_us; /* when its last write began */
+    struct rf_version           version;  /* that its next conditional write expects */
+};
+
 /* The listing that is under way; listings.c. */
 struct rf_sim_listing {
     bool              runs, watched;
@@ -335,6 +347,7 @@ struct rf_sim {
     struct rf_sim_backup    backup;
     struct rf_sim_restore   restore;
     struct rf_sim_neighbour neighbours[RF_SIM_NEIGHBOURS];
+    struct rf_sim_vanishing vanishing[RF_SIM_VANISHING];
     struct rf_sim_folds    *folds;     /* folds.c; NULL before the first update */
     uint64_t                latest_ms; /* the highest time that any node's clock has shown */
     struct rf_sim_seen     *seen;      /* hash table, open addressing */
@@ -634,6 +647,15 @@ void rf_sim_disturb_neighbours(struct rf_sim *sim);
 void rf_sim_forget_neighbours(struct rf_sim *sim);
 /* In a quiet cluster, all nodes but the first purge deletes. Then all crash, and the first one loses its files with those deletes. */
 void rf_sim_play_blackout(struct rf_sim *sim);
+
+/* --- vanishing.c */
+/* Now and then sends a request for one of its keys through the node. */
+void rf_sim_maybe_visit_vanishing(struct rf_sim *sim, uint32_t node);
+void rf_sim_vanishing_reply(struct rf_sim *sim, uint32_t node, const struct rf_reply *reply);
+/* An operator has accepted a loss, so the deletes so far may be undone. */
+void rf_sim_excuse_vanishing(struct rf_sim *sim);
+/* In a quiet cluster, takes all keys to this stage. */
+void rf_sim_advance_vanishing(struct rf_sim *sim, enum rf_sim_vanishing_stage goal);
 
 /* --- mishap.c */
 /* Breaks many disks of a quiet cluster whose replicas are equal, and reads what is left. */

@@ -274,8 +274,17 @@ static void add_neighbours(struct rf_sim_store *store)
                                      .tombstone_grace_ms = RF_SIM_NEIGHBOUR_GRACE_MS};
     rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
     policy.id = RF_SIM_VOLATILE;
-    policy.storage = rf_sim_engines_of_neighbour(store->engines);
+    policy.storage = rf_sim_engines_of_neighbour(store->engines, policy.id);
     policy.compaction = store->config.compaction;
+    rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
+    policy.id = RF_SIM_CACHE;
+    policy.storage = rf_sim_engines_of_neighbour(store->engines, policy.id);
+    policy.tombstone_grace_ms = RF_SIM_LONG_GRACE_MS;
+    rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
+    policy.id = RF_SIM_EXPIRING;
+    policy.storage = NULL;
+    policy.max_ttl_ms = RF_SIM_EXPIRING_TTL_MS;
+    policy.max_ahead_ms = RF_SIM_MAX_AHEAD_MS;
     rf_assert(rf_ok(rf_db_add_table(store->db, &policy)));
 }
 

@@ -17,7 +17,12 @@
 #define RF_SIM_VOLATILE 4712u
 #define RF_SIM_DURABLE 4713u
 #define RF_SIM_NEIGHBOUR_GRACE_MS 10000u
-#define RF_SIM_FOLDED 4714u /* of --folds; it keeps its tombstones */
+#define RF_SIM_LONG_GRACE_MS                                                                       \
+    864000000u                /* of the next two, so that Paxos records last the whole run */
+#define RF_SIM_EXPIRING 4714u /* has a max_ttl */
+#define RF_SIM_EXPIRING_TTL_MS 2000u
+#define RF_SIM_CACHE 4715u  /* volatile */
+#define RF_SIM_FOLDED 4716u /* of --folds; it keeps its tombstones */
 
 struct rf_sim_store;
 

@@ -56,9 +56,11 @@ static struct rf_table neighbour(const struct rf_sim *sim, uint64_t id)
                              .side[0].write_quorum = quorum,
                              .side[0].read_quorum = quorum,
                              .read_repair_confirm = true,
-                             .is_volatile = id == RF_SIM_VOLATILE,
-                             .tombstone_grace_ms =
-                                 id == RF_SIM_FOLDED ? 0 : RF_SIM_NEIGHBOUR_GRACE_MS,
+                             .is_volatile = id == RF_SIM_VOLATILE || id == RF_SIM_CACHE,
+                             .max_ttl_ms = id == RF_SIM_EXPIRING ? RF_SIM_EXPIRING_TTL_MS : 0,
+                             .tombstone_grace_ms = id <= RF_SIM_DURABLE ? RF_SIM_NEIGHBOUR_GRACE_MS
+                                                   : id <= RF_SIM_CACHE ? RF_SIM_LONG_GRACE_MS
+                                                                        : 0,
                              .side[0].placement = sim->table.side[0].placement};
 }
 
@@ -67,9 +69,11 @@ static struct rf_view *build_view(const struct rf_sim *sim, const struct rf_cont
     struct rf_view *view = NULL;
     uint64_t        cluster = rf_control_cluster(control);
     uint64_t        seed = rf_hash64(rf_slice(&cluster, sizeof(cluster)), 0);
-    struct rf_table tables[4] = {rf_sim_table_in(sim, rf_control_map(control)),
-                                 neighbour(sim, RF_SIM_VOLATILE), neighbour(sim, RF_SIM_DURABLE)};
-    uint32_t        n_tables = sim->options.neighbours ? 3 : 1;
+    struct rf_table tables[6] = {rf_sim_table_in(sim, rf_control_map(control))};
+    uint32_t        n_tables = 1;
+    for (uint64_t id = RF_SIM_VOLATILE; sim->options.neighbours && id <= RF_SIM_CACHE; id++) {
+        tables[n_tables++] = neighbour(sim, id);
+    }
     if (sim->options.folds) {
         tables[n_tables++] = neighbour(sim, RF_SIM_FOLDED);
     }

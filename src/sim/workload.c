@@ -538,6 +538,7 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     rf_sim_maybe_back_up(sim, node);
     rf_sim_maybe_restore_late(sim, node);
     rf_sim_maybe_visit_neighbours(sim, node);
+    rf_sim_maybe_visit_vanishing(sim, node);
     rf_sim_maybe_fold(sim, node);
     uint64_t former = to_repeat(sim, client);
     if (former != 0 && may_repeat(sim, former, node)) {
@@ -785,8 +786,10 @@ static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
         rf_sim_listed(sim, reply, disturbed);
     } else if (reply->client == RF_SIM_BACKUP) {
         rf_sim_backed_up(sim, reply, disturbed || !sim->load);
-    } else if (reply->client < RF_SIM_FOLDER) {
+    } else if (reply->client < RF_SIM_VANISHER) {
         rf_sim_neighbour_reply(sim, reply);
+    } else if (reply->client < RF_SIM_FOLDER) {
+        rf_sim_vanishing_reply(sim, node->index, reply);
     } else if (reply->client < RF_SIM_RESTORER) {
         rf_sim_folds_reply(sim, node->index, reply);
     } else {

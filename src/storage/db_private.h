@@ -273,6 +273,17 @@ RF_CHECKED struct rf_result rf_store_update(struct rf_store *store, struct rf_st
                                             const struct rf_lookup   *record,
                                             struct rf_store_done     *done);
 
+/* ---- volatile_loss.c: up to which version a volatile storage engine has lost rows. Thread: owner. */
+/* Reads what earlier runs have noted, when the logs are replayed. Blocks: may read files. */
+void rf_volatile_loss_recover(struct rf_store *store);
+/* Notes the part's losses that are being refilled. */
+void rf_volatile_loss_update(struct rf_store *store, struct rf_part *part);
+/* Notes a loss up to `hlc`, which holds for later runs when the log is durable up to *seq. False: the log does not take the row. */
+bool rf_volatile_loss_raise(struct rf_store *store, struct rf_part *part, uint64_t hlc,
+                            uint64_t *seq);
+/* Returns the highest version that may have been lost; 0: none that a Paxos record or a retry could still refer to. */
+uint64_t rf_volatile_loss_hlc(const struct rf_store *store, const struct rf_part *part);
+
 /* ---- keyed.c: operations with an idempotency key (D17). Thread: owner. */
 /* Finds out what earlier runs may have promised, when the logs are replayed. Blocks: may read files. */
 void rf_promises_recover(struct rf_db *db);
@@ -295,6 +306,7 @@ RF_CHECKED struct rf_result rf_store_accept(struct rf_store *store, const struct
                                             struct rf_store_done   *done);
 /* FENCE_BALLOTS. As rf_store_finish. */
 RF_CHECKED struct rf_result rf_store_fence_ballots(struct rf_store          *store,
+                                                   struct rf_store_table    *table,
                                                    const struct rf_store_op *op,
                                                    struct rf_store_done     *done);
 /* Stores the record of an APPLY, unless one with a higher ballot is known. As rf_store_put. */

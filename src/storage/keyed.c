@@ -34,6 +34,9 @@ void rf_promises_recover(struct rf_db *db)
         db->promised[p] = (struct rf_promised){
             .floor = floor, .highest = floor, .ceiling.hlc = floor, .doubt = lost ? UINT64_MAX : 0};
     }
+    for (uint32_t s = 0; s < db->home.config.n_shards; s++) {
+        rf_volatile_loss_recover(rf_db_store(db, s));
+    }
 }
 
 static struct rf_promised *promised_of(const struct rf_store *store, uint64_t token)
@@ -123,8 +126,8 @@ void rf_promises_renew(struct rf_store *store)
     }
 }
 
-struct rf_result rf_store_fence_ballots(struct rf_store *store, const struct rf_store_op *op,
-                                        struct rf_store_done *done)
+struct rf_result rf_store_fence_ballots(struct rf_store *store, struct rf_store_table *table,
+                                        const struct rf_store_op *op, struct rf_store_done *done)
 {
     const struct rf_fence_op *fence = &op->as.fence;
     struct rf_promised       *self = &store->promised[op->partition];
@@ -134,6 +137,12 @@ struct rf_result rf_store_fence_ballots(struct rf_store *store, const struct rf_
         done->status = RF_STORE_CANNOT_SAY;
         return rf_result(RF_OK);
     }
+    struct rf_part *part = &table->parts[op->partition];
+    rf_volatile_loss_update(store, part);
+    if (!rf_volatile_loss_raise(store, part, fence->lost_hlc, &seq)) {
+        return rf_result(RF_OK); /* FAILED */
+    }
+    done->as.fence.lost_hlc = rf_volatile_loss_hlc(store, part);
     /* Exactly so much: two owners that follow each other's promises would else go on raising them. */
     if (fence->floor_hlc > self->floor &&
         announce(store, op->partition, fence->floor_hlc, 0, &seq)) {
@@ -210,14 +219,37 @@ static struct rf_result promise(struct rf_store *store, const struct rf_store_op
     return rf_log_queue_wait(&store->log, sync, seq, done);
 }
 
+/* The highest version of the key that a volatile engine may have lost; 0: none, or the key has a row. */
+static uint64_t lost_with_engine(const struct rf_store *store, const struct rf_store_op *op,
+                                 const struct rf_lookup *row)
+{
+    const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
+    return rf_row_exists(&row->search.best) || rf_policy_may_have_siblings(&table->policy)
+               ? 0
+               : rf_volatile_loss_hlc(store, rf_table_part(&store->tables, table, op->token));
+}
+
+/* Would the coordinator store the record's row again, although that may have been deleted, and lost with its tombstone? With
+ * completions, the coordinator learns of the loss and decides. */
+static bool retries_lost_write(const struct rf_idem *idem, const struct rf_lookup *record,
+                               uint64_t lost_hlc)
+{
+    struct rf_idem_record known;
+    return lost_hlc != 0 && !idem->completes && is_known(idem, record) &&
+           rf_ok(rf_idem_record_open(&record->search.best, &known)) &&
+           rf_idem_record_began_hlc(&known) <= lost_hlc;
+}
+
 struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_op *op,
                                   const struct rf_lookup *row, const struct rf_lookup *record,
                                   struct rf_store_done *done)
 {
     rf_assert(record != NULL && rf_idem_is_set(&op->as.paxos.idem));
     const struct rf_version higher = followed(store, op, record);
+    const uint64_t          lost_hlc = lost_with_engine(store, op, row);
     if (row->found == RF_FIND_CANNOT_SAY || record->found == RF_FIND_CANNOT_SAY ||
-        store->recalled.cannot_say || is_doubtful(store, &op->as.paxos.idem, op->token)) {
+        store->recalled.cannot_say || is_doubtful(store, &op->as.paxos.idem, op->token) ||
+        retries_lost_write(&op->as.paxos.idem, record, lost_hlc)) {
         store->cannot_say++;
         done->status = RF_STORE_CANNOT_SAY;
         return rf_result(RF_OK);
@@ -237,14 +269,16 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
         }
     }
     struct rf_buf *recalled = &store->recalled.records;
-    if (!seen && recalled->size == 0 && !recalled->failed) {
+    if (!seen && recalled->size == 0 && !recalled->failed &&
+        (lost_hlc == 0 || !op->as.paxos.idem.completes)) {
         return promise(store, op, RF_STORE_PROMISED, 0, done);
     }
     if (seen && op->as.paxos.idem.completes) {
         rf_row_encode(recalled, &known);
     }
     return rf_ok(op->as.paxos.idem.completes
-                     ? rf_completions_wrap(recalled, &op->as.paxos.idem, &done->as.prepare.record)
+                     ? rf_completions_wrap(recalled, &op->as.paxos.idem, rf_hlc_ms(lost_hlc),
+                                           &done->as.prepare.record)
                      : rf_row_copy(&known, &done->as.prepare.record))
                ? promise(store, op, RF_STORE_SEEN, record->search.seq, done)
                : rf_result(RF_OK); /* FAILED */

@@ -43,6 +43,7 @@ struct rf_result rf_store_list_losses(struct rf_store *store, const struct rf_st
         if (part->table->traits->forgets) {
             age_losses(store, part);
         } else if (part->table->traits->replicated) {
+            rf_volatile_loss_update(store, part);
             put_losses(&part->losses, &found);
         }
     }

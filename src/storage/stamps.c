@@ -70,8 +70,10 @@ static uint64_t unseen_hlc(const struct rf_store *store, const struct rf_part *p
 enum rf_store_status rf_stamps_vote(struct rf_store *store, struct rf_part *part,
                                     const struct rf_row *row, const struct rf_search *search)
 {
+    uint64_t unseen = unseen_hlc(store, part, search);
+    uint64_t lost = rf_row_exists(&search->best) ? 0 : rf_volatile_loss_hlc(store, part);
     return rf_stamp_memo_vote(&store->stamps.memo, &part->recent.stamp_floor, row, &search->best,
-                              unseen_hlc(store, part, search));
+                              unseen > lost ? unseen : lost);
 }
 
 void rf_stamps_note(struct rf_store *store, struct rf_part *part, const struct rf_row *row,

@@ -401,7 +401,7 @@ static struct rf_result dispatch(struct rf_store *store, struct rf_store_table *
     case RF_STORE_END_LOSS:
         return rf_store_end_loss(store, op, done);
     case RF_STORE_FENCE_BALLOTS:
-        return rf_store_fence_ballots(store, op, done);
+        return rf_store_fence_ballots(store, table, op, done);
     default:
         rf_unreachable();
     }

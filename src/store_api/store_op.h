@@ -471,6 +471,8 @@ struct rf_end_loss_op {
  * is synced. CANNOT_SAY: after damage, the store does not know what it has promised. */
 struct rf_fence_op {
     uint64_t floor_hlc;
+    /* The volatile engine of a former owner may have lost rows of the table up to this version; 0: none. */
+    uint64_t lost_hlc;
     /* Never answer CANNOT_SAY. `highest_hlc` then covers all that may have been promised. */
     bool ignore_doubt;
 };
@@ -478,6 +480,8 @@ struct rf_fence_op {
 struct rf_fence_done {
     /* The partition has promised no higher ballot. */
     uint64_t highest_hlc;
+    /* As in the operation, for this partition and its former owners. */
+    uint64_t lost_hlc;
 };
 
 /* ---- Operations and completions ----------------------------------------------------------- */

@@ -25,6 +25,8 @@ struct bench {
     bool                   down[NODES];   /* receives messages and does not answer */
     bool                   doubts[NODES]; /* answers that it may have lost records */
     bool                   busy[NODES];   /* its store has no room for rows at the moment */
+    /* Its promises say that a volatile engine may have lost the key up to this time. */
+    uint64_t lost_ms[NODES];
     /* What the table's plugin says of a write: an answer to RF_STORE_UPDATE; 0: nothing. */
     enum rf_store_status verdict;
     bool (*lost)(const struct delivery *one);  /* NULL: none */
@@ -53,6 +55,9 @@ static inline void put_event(struct bench *bench, uint32_t from, uint32_t to,
 static inline void put_done(struct bench *bench, uint32_t node, const struct rf_store_done *done)
 {
     struct rf_event event = {.kind = RF_EV_STORED, .as.stored = *done};
+    if (done->kind == RF_STORE_PREPARE && bench->lost_ms[node] != 0) {
+        event.as.stored.as.prepare.record.expiry_ms = bench->lost_ms[node];
+    }
     put_event(bench, node, node, &event);
 }
 

@@ -440,6 +440,19 @@ static bool take_row(struct rf_slot *slot)
     return true;
 }
 
+/* Has a majority promised, in an earlier try too, although the record follows a newer row than the client's read? One round proves
+ * nothing, since some promises may be older than that row. After two, the row has been purged or lost. */
+static bool is_rechecked(const struct rf_keyed *keyed)
+{
+    return followed_by(keyed->seen.body).hlc == keyed->checked_hlc;
+}
+
+static void recheck(struct rf_shard *shard, struct rf_slot *slot)
+{
+    slot->as.keyed.checked_hlc = followed_by(slot->as.keyed.seen.body).hlc;
+    try_again(shard, slot);
+}
+
 /* A conditional write finds a row above the version that it expects. Mostly it is another client's, whose write has come first.
  * It may be decided, so this coordinator completes it. When the client's row has been proposed, and that one follows a newer row,
  * the client's may have won before: its receipt will tell. */
@@ -454,8 +467,8 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
         end_won(shard, slot);
     } else if (other && must_know(slot) && before.hlc >= keyed->first.hlc) {
         try_again(shard, slot);
-    } else if (!must_know(slot) && before.hlc > slot->op.expects.hlc) {
-        fail(shard, slot, RF_PRECONDITION_FAILED); /* a read has shown a newer row already */
+    } else if (!must_know(slot) && before.hlc > slot->op.expects.hlc && !is_rechecked(keyed)) {
+        recheck(shard, slot);
     } else if (rf_shard_is_too_old(shard, slot->table, keyed->seen.version.hlc)) {
         /* Rivals have renewed its record during a long outage. Only this node's store would take the row now, and repair would not spread it. */
         fail(shard, slot, RF_REPLICA_TIMEOUT);
@@ -466,17 +479,37 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
     }
 }
 
-/* Has the record a row that may be decided, and that the client has not read? Once the requests of its time are over, a plain write
- * that has replaced its predecessor hides it. So may one that a volatile table has lost together with the item. */
+/* May all replicas that have promised have lost this version of the key with a volatile storage engine? A tombstone stays on disk until
+ * every replica has it, so one replica without such a loss proves that no delete has vanished. */
+static bool is_lost(const struct rf_slot *slot, uint64_t hlc)
+{
+    bool lost = true;
+    for (uint32_t r = 0; r < slot->n; r++) {
+        const struct rf_replica *replica = &slot->replicas[r];
+        lost =
+            lost && (!replica->promised || rf_completions_lost_ms(&replica->row) >= rf_hlc_ms(hlc));
+    }
+    return lost;
+}
+
+/* Has the record a row that may be decided, that the client has not read, and that must be stored before the next one? A row that
+ * a volatile table may have lost stays lost. Once the requests of its time are over, an expired row need not be stored either, and a
+ * plain write that has replaced its predecessor hides it, even if that write was lost. */
 static bool has_unread_row(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     const struct rf_idem_record *seen = &slot->as.keyed.seen;
     uint64_t followed = followed_by(seen->body).hlc, expected = slot->op.expects.hlc;
-    uint64_t over_ms = requests_over_ms(shard, rf_hlc_ms(seen->ballot.hlc));
-    bool     is_replaced =
-        followed != 0 && (followed < expected || (slot->table->is_volatile && expected == 0));
-    return seen->version.hlc > expected && seen->version.hlc != RF_NO_ROW.hlc &&
-           !(is_replaced && over_ms < shard->now.wall_ms);
+    if (seen->version.hlc <= expected || seen->version.hlc == RF_NO_ROW.hlc ||
+        is_lost(slot, rf_idem_record_began_hlc(seen))) {
+        return false;
+    }
+    bool is_replaced = followed != 0 && (followed < expected || is_lost(slot, followed));
+    /* The client's row must also get a higher version than the expired one, which a replica may still have. */
+    bool has_expired = expected == 0 && seen->expiry_ms != 0 &&
+                       seen->expiry_ms <= shard->now.wall_ms &&
+                       seen->version.hlc < slot->as.keyed.first.hlc;
+    return !(is_replaced || has_expired) ||
+           requests_over_ms(shard, rf_hlc_ms(seen->ballot.hlc)) >= shard->now.wall_ms;
 }
 
 /* A proposal without a row may have replaced the record of one that the client has not read, after some of the promises were given.
@@ -486,7 +519,7 @@ static bool may_hide_row(const struct rf_slot *slot)
     const struct rf_keyed *keyed = &slot->as.keyed;
     uint64_t               read = followed_by(keyed->seen.body).hlc;
     return keyed->seen.version.hlc == RF_NO_ROW.hlc &&
-           (keyed->settles || (read > slot->op.expects.hlc && read != keyed->checked_hlc));
+           (keyed->settles || (read > slot->op.expects.hlc && !is_rechecked(keyed)));
 }
 
 /* Some requests of the write are completed. Unless this write has done that, it can never be decided. */
@@ -517,8 +550,7 @@ static void choose_proposal(struct rf_shard *shard, struct rf_slot *slot)
     } else if (has_unread_row(shard, slot)) {
         yield(shard, slot);
     } else if (may_hide_row(slot)) {
-        slot->as.keyed.checked_hlc = followed_by(keyed->seen.body).hlc;
-        try_again(shard, slot);
+        recheck(shard, slot);
     } else if (has_memory &&
                rf_completions_propose(slot, !keyed->settles && !rf_completions_must_decide(slot))) {
         accept_version(shard, slot);
@@ -727,6 +759,16 @@ static void note_promise(struct rf_slot *slot, struct rf_replica *replica, const
     }
 }
 
+/* With a very short max_ttl, a row can be purged before its receipt. That receipt is about an earlier life of the item. */
+static bool is_outdated_receipt(const struct rf_slot *slot, const struct rf_row *row)
+{
+    struct rf_idem_record receipt;
+    return inquires(slot) && slot->table->max_ttl_ms != 0 &&
+           rf_ok(rf_idem_record_open(row, &receipt)) &&
+           rf_hlc_ms(receipt.version.hlc) + slot->table->max_ttl_ms <
+               rf_hlc_ms(slot->as.keyed.first.hlc);
+}
+
 static void note_prepared(struct rf_slot *slot, struct rf_replica *replica,
                           const struct rf_answer *answer)
 {
@@ -740,6 +782,10 @@ static void note_prepared(struct rf_slot *slot, struct rf_replica *replica,
         replica->status = (uint8_t)answer->status;
         struct rf_row record =
             slot->op.idem.completes ? keep_recalled(slot, replica, &answer->row) : answer->row;
+        if (is_outdated_receipt(slot, &record)) {
+            replica->status = RF_STORE_PROMISED;
+            record = (struct rf_row){0};
+        }
         note_promise(slot, replica, &record);
         return;
     }

@@ -415,7 +415,7 @@ static struct rf_row recall_all(struct rf_model_store *store, const struct rf_st
     if (rf_row_exists(seen)) {
         rf_row_encode(&list, seen);
     }
-    rf_assert(list.size == 0 || rf_ok(rf_completions_wrap(&list, &op->as.paxos.idem, &answer)));
+    rf_assert(list.size == 0 || rf_ok(rf_completions_wrap(&list, &op->as.paxos.idem, 0, &answer)));
     rf_buf_fini(&list);
     return answer;
 }

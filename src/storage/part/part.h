@@ -141,6 +141,10 @@ struct rf_part {
     struct rf_instance
         *instance; /* of a storage engine; NULL: all rows are in memtables and files */
     struct rf_part_engine engine;
+    struct {
+        uint64_t hlc;     /* no row that a volatile engine has lost is newer; 0: it has lost none */
+        uint64_t last_id; /* of the latest loss that this includes */
+    } volatile_loss;      /* storage/volatile_loss.c */
 };
 
 /* A table's data in one store. Stays where it is. */

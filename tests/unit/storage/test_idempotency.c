@@ -343,6 +343,27 @@ static void promises_can_be_taken_over(void **state)
     assert_int_equal(RF_STORE_PROMISED, prepare(replica, 5000 + AHEAD_MS));
 }
 
+/* A new owner also learns up to which version the former ones have lost rows with a volatile engine. It does not help a retry to store
+ * such a row again, also after a crash. */
+static void volatile_losses_can_be_taken_over(void **state)
+{
+    struct replica    *replica = *state;
+    struct rf_store_op ask = {.kind = RF_STORE_FENCE_BALLOTS,
+                              .tag = 9,
+                              .table = TEST_TABLE,
+                              .as.fence.lost_hlc = rf_hlc_make(200, 0)};
+    assert_int_equal(RF_STORE_PROMISED, prepare(replica, 100));
+    assert_int_equal(RF_STORE_STORED, accept_at(replica, 100));
+    assert_int_equal(RF_STORE_STORED, run_op(replica, ask).status);
+    crash(replica);
+    set_store_time(store_of(replica), 5000);
+    ask.as.fence.lost_hlc = 0;
+    assert_int_equal(rf_hlc_make(200, 0), run_op(replica, ask).as.fence.lost_hlc);
+    assert_int_equal(RF_STORE_CANNOT_SAY, prepare(replica, 5000));
+    set_store_time(store_of(replica), 3 * WINDOW_MS);
+    assert_int_equal(0, run_op(replica, ask).as.fence.lost_hlc);
+}
+
 /* Promises that were dropped for lack of room still hold. */
 static void forgotten_promises_bind(void **state)
 {
@@ -715,6 +736,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(older_files_are_not_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restart_keeps_to_promises, set_up, tear_down),
         cmocka_unit_test_setup_teardown(promises_can_be_taken_over, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(volatile_losses_can_be_taken_over, set_up, tear_down),
         cmocka_unit_test(promises_are_renewed_ahead),
         cmocka_unit_test_setup_teardown(a_renewal_counts_when_it_is_durable, set_up, tear_down),
         cmocka_unit_test(lost_promises_are_not_renewed),

@@ -479,7 +479,7 @@ static void got_copy(struct rf_control *control, struct rf_survey *survey)
         return;
     }
     struct rf_compare_body body = {
-        .more = survey->more, .through = UINT64_MAX, .window = {0, compare->window.to}};
+        .more = survey->more, .through = UINT64_MAX, .window = compare->window};
     bool goes_on = !survey->more || note_through(control, compare, &body);
     keep_missing(control, compare, body.through);
     if (compare->wanted.failed || !goes_on) {
@@ -558,7 +558,11 @@ static void got_promises(struct rf_control *control, struct rf_survey *survey)
         refuse(control, compare, survey->differs ? RF_COMPARE_EARLY : RF_COMPARE_NO_VOTE);
         return;
     }
-    compare->window.to = survey->promised;
+    /* The ends of a window must be in order. A bound that is higher than the promises is safe. */
+    struct rf_fence_done fenced = survey->fenced;
+    compare->window = (struct rf_window){fenced.lost_hlc, fenced.highest_hlc > fenced.lost_hlc
+                                                              ? fenced.highest_hlc
+                                                              : fenced.lost_hlc};
     scan_copied(control, compare);
 }
 

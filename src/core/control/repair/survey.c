@@ -77,7 +77,7 @@ static void begin(struct rf_survey *survey, rf_survey_end *end)
     survey->lost = false;
     survey->more = false;
     survey->partition = 0;
-    survey->promised = 0;
+    survey->fenced = (struct rf_fence_done){0};
     survey->end = end;
 }
 
@@ -364,6 +364,12 @@ static void add_ids(struct rf_survey *survey, struct rf_slice ids)
     }
 }
 
+static void add_fence(struct rf_fence_done *all, struct rf_fence_done one)
+{
+    all->highest_hlc = one.highest_hlc > all->highest_hlc ? one.highest_hlc : all->highest_hlc;
+    all->lost_hlc = one.lost_hlc > all->lost_hlc ? one.lost_hlc : all->lost_hlc;
+}
+
 static void add_losses(struct rf_survey *survey, uint32_t partition, struct rf_slice losses)
 {
     for (uint32_t i = 0; i < losses.size / RF_LOSS_SIZE; i++) {
@@ -606,9 +612,8 @@ void rf_survey_stored(struct rf_control *control, const struct rf_store_done *do
             add_marks(survey, partition, &done->as.get_marks);
         } else if (done->kind == RF_STORE_LIST_LOSSES && done->status == RF_STORE_FOUND) {
             add_losses(survey, partition, done->as.list_losses.losses);
-        } else if (done->kind == RF_STORE_FENCE_BALLOTS &&
-                   done->as.fence.highest_hlc > survey->promised) {
-            survey->promised = done->as.fence.highest_hlc;
+        } else if (done->kind == RF_STORE_FENCE_BALLOTS) {
+            add_fence(&survey->fenced, done->as.fence);
         }
         survey->n_open--;
         ask_next(control, survey);

@@ -54,7 +54,7 @@ struct rf_survey {
                   LIST_LOSSES: u32 partition and struct rf_loss, each */
     uint64_t *
         tickets; /* of the last GET_MARKS, for RAISE_MARKS: one for each partition; NULL before the first */
-    uint64_t promised; /* FENCE_BALLOTS: the highest ballot of all partitions */
+    struct rf_fence_done fenced; /* FENCE_BALLOTS: the highest values of all partitions */
 };
 
 /* Registers the survey with the machine, for its whole life. */

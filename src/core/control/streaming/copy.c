@@ -284,10 +284,11 @@ static void got_rows(struct rf_control *control, struct rf_compare *talk,
     copy->bytes += answer->rows.size;
     rf_repair_count(control, talk, answer->rows, false);
     if (copy->work.records) {
-        struct rf_store_op op = {
-            .kind = RF_STORE_FENCE_BALLOTS,
-            .table = RF_TABLE_IDEMPOTENCY,
-            .as.fence = {.floor_hlc = answer->window.to, .ignore_doubt = true}};
+        struct rf_store_op op = {.kind = RF_STORE_FENCE_BALLOTS,
+                                 .table = copy->work.table,
+                                 .as.fence = {.floor_hlc = answer->window.to,
+                                              .lost_hlc = answer->window.from,
+                                              .ignore_doubt = true}};
         talk->survey.share = (struct rf_share){0};
         rf_survey_ask(control, &talk->survey, &op, bound);
     } else {

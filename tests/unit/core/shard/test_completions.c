@@ -217,6 +217,43 @@ static void a_plain_write_is_not_undone_much_later(void **state)
     assert_int_equal(6, update(bench, 1, 1));
 }
 
+/* The row that the decided one follows has vanished from all replicas, as after a purge. The decided row must still be stored. */
+static void accepted_after_a_purged_row(void **state)
+{
+    struct bench   *bench = *state;
+    struct rf_event event = {
+        .kind = RF_EV_CLIENT,
+        .as.client = {
+            .kind = RF_CLIENT_PUT, .table = TABLE, .client = NODES, .row = row_of_size(5)}};
+    rf_op_follow(&event.as.client, &(struct rf_row){.version = {rf_hlc_make(1, 0), 1}}, false);
+    bench->lost = is_commit;
+    put_event(bench, 0, 0, &event);
+    run_folds(bench);
+    bench->lost = NULL;
+    bench->down[0] = true;
+    assert_null(row_on(bench, 1));
+    assert_int_equal(6, update(bench, 1, 1));
+}
+
+/* A decided row is missing on the two live replicas. It counts as lost only if both may have lost it with their volatile engines. */
+static long update_after_losses(struct bench *bench, uint64_t first_ms, uint64_t second_ms)
+{
+    (void)stall(bench, 1, is_commit);
+    bench->lost_ms[1] = bench->now.wall_ms - first_ms;
+    bench->lost_ms[2] = bench->now.wall_ms - second_ms;
+    return update(bench, 1, 2);
+}
+
+static void a_lost_row_stays_lost(void **state)
+{
+    assert_int_equal(1, update_after_losses(*state, 0, 0));
+}
+
+static void one_replica_without_the_loss_proves_that_the_row_was_never_stored(void **state)
+{
+    assert_int_equal(2, update_after_losses(*state, 0, 10000));
+}
+
 /* Rivals can keep a coordinator from learning that its fold has won. Only the update without a key cannot run anew. */
 static void a_key_outlasts_an_overtaken_fold(void **state)
 {
@@ -303,6 +340,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_plain_write_after_the_decision, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_refusal_stops_a_late_try, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_plain_write_is_not_undone_much_later, set_up, free_tries),
+        cmocka_unit_test_setup_teardown(accepted_after_a_purged_row, set_up, free_tries),
+        cmocka_unit_test_setup_teardown(a_lost_row_stays_lost, set_up, free_tries),
+        cmocka_unit_test_setup_teardown(
+            one_replica_without_the_loss_proves_that_the_row_was_never_stored, set_up, free_tries),
         cmocka_unit_test_setup_teardown(a_key_outlasts_an_overtaken_fold, set_up, free_tries),
         cmocka_unit_test_setup_teardown(refusals_in_a_row, set_up, free_tries),
         cmocka_unit_test_setup_teardown(what_is_forgotten_when, set_up, free_tries),
