@@ -10,6 +10,9 @@
 enum rf_file_content {
     RF_FILE_PUBLIC, /* refused when every user may write it */
     RF_FILE_SECRET, /* refused when every user may write or read it */
+    /* Like RF_FILE_PUBLIC, for a file whose replacement revokes access. It is also refused when it is a mount point: a bind mount keeps
+     * showing the old file after a new one has been renamed over its source. */
+    RF_FILE_REVOKING,
 };
 
 #define RF_FILE_WHY 96u /* bytes of a reason */

@@ -1,9 +1,11 @@
 #include "config/tokens.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/file.h"
@@ -299,7 +301,7 @@ struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_t
     if (config->auth.none || path[0] == 0) {
         return rf_result(RF_OK);
     }
-    if (!rf_file_check(path, RF_FILE_PUBLIC, why)) {
+    if (!rf_file_check(path, RF_FILE_REVOKING, why)) {
         rf_problem_of(problems, config->path, "auth.tokens_file", "cannot open %s: %s", path, why);
         return rf_result(RF_CONFIG_INVALID);
     }
@@ -312,6 +314,46 @@ struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_t
     hide_long_words(&problems->text, from);
     rf_document_free(&document);
     return taken;
+}
+
+/* Appends the file's text in lower case, without comments and white space, and a final NUL. False: it exists, but cannot be read. */
+static bool read_bare_text(const char *path, struct rf_buf *text)
+{
+    char  why[RF_FILE_WHY];
+    FILE *file = rf_file_open(path, RF_FILE_PUBLIC, why);
+    bool  good = file != NULL || (access(path, F_OK) != 0 && errno == ENOENT);
+    bool  in_comment = false;
+    for (int c = 0, last = ' '; file != NULL && (c = getc(file)) != EOF; last = c) {
+        in_comment = c != '\n' && (in_comment || (c == '#' && isspace(last)));
+        if (!in_comment && c > ' ') {
+            rf_buf_append(text, &(char){(char)tolower(c)}, 1);
+        }
+    }
+    if (file != NULL) {
+        good = ferror(file) == 0;
+        fclose(file);
+    }
+    rf_buf_append(text, "", 1);
+    return good && !text->failed;
+}
+
+bool rf_tokens_drop_removed(const char *path, struct rf_tokens *tokens)
+{
+    struct rf_buf bare = {0};
+    uint32_t      before = tokens->n, n_kept = 0;
+    /* With variables, a token may still be listed although its hash is not in the text. */
+    if (read_bare_text(path, &bare) && strstr((const char *)bare.data, "${") == NULL) {
+        for (uint32_t i = 0; i < before; i++) {
+            char digits[2 * sizeof(tokens->list[i].sha256) + 1];
+            rf_hex_write(tokens->list[i].sha256, sizeof(tokens->list[i].sha256), digits);
+            if (strstr((const char *)bare.data, digits) != NULL) {
+                tokens->list[n_kept++] = tokens->list[i];
+            }
+        }
+        tokens->n = n_kept != 0 || bare.data[0] == 0 ? n_kept : before;
+    }
+    rf_buf_fini(&bare);
+    return tokens->n != before;
 }
 
 struct rf_result rf_tokens_parse(const char *path, struct rf_slice text, struct rf_tokens *tokens,

@@ -62,7 +62,11 @@ struct rf_auth {
 RF_CHECKED struct rf_result rf_tokens_load(const struct rf_node_config *config,
                                            struct rf_tokens            *ret_tokens,
                                            struct rf_problems          *problems);
-/* The same for a text with the form of such a file. Adds to the tokens what is valid; nothing with RF_NO_MEMORY. */
+/* For a tokens file with mistakes, which cannot be loaded: drops those of its former tokens whose hashes are no longer in its text, so
+ * that a typo does not delay a revocation. A missing or empty file drops them all. A file that has other text but none of the hashes is
+ * taken for the wrong file, and drops none. Returns whether any token was dropped. Blocks. */
+bool rf_tokens_drop_removed(const char *path, struct rf_tokens *tokens);
+/* Like rf_tokens_load, for a text with the form of such a file. Adds to the tokens what is valid; nothing with RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_tokens_parse(const char *path, struct rf_slice text,
                                             struct rf_tokens *tokens, struct rf_problems *problems);
 /* Adds tokens and roles of a tokens file to those of the cluster. A role that is there already stays as it is. False: there is no room

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/file.h"
+#include "io/crl_history.h"
 
 /* ---- Contexts ----------------------------------------------------------------------------- */
 
@@ -178,11 +179,29 @@ static int allow_missing_upper_crl(int valid, X509_STORE_CTX *store)
     return valid;
 }
 
+/* Identifies a CA by the SHA-256 of its public key, which stays the same when its certificate is renewed. */
+struct ca_key {
+    unsigned char sha256[SHA256_DIGEST_LENGTH];
+};
+
+/* @param certificate may be NULL, which fails */
+static bool get_key(const X509 *certificate, struct ca_key *ret_key)
+{
+    return certificate != NULL &&
+           X509_pubkey_digest(certificate, EVP_sha256(), ret_key->sha256, NULL) == 1;
+}
+
+static const X509 *root_of(const STACK_OF(X509) * chain)
+{
+    return sk_X509_value(chain, sk_X509_num(chain) - 1);
+}
+
 /* A resumed session is not verified again. So its ticket, which the server encrypts, says for how long the verification holds.
  * The intermediate authorities follow in DER, because a later list may revoke them. */
 struct validity {
-    int64_t chain_end_s;  /* since the epoch: the first certificate of the chain expires */
-    int64_t ticket_end_s; /* that, or an earlier end of a revocation list */
+    int64_t       chain_end_s;  /* since the epoch: the first certificate of the chain expires */
+    int64_t       ticket_end_s; /* that, or an earlier end of a revocation list */
+    struct ca_key root;         /* a later CA file may lack it */
 };
 
 #define FAR_S (INT64_C(1) << 40)
@@ -204,7 +223,8 @@ static struct validity validity_of(X509_STORE_CTX *store)
         sk_X509_CRL_pop_free(lists, X509_CRL_free);
     }
     int64_t now_s = time(NULL);
-    return (struct validity){now_s + chain_s, now_s + earlier(chain_s, lists_s)};
+    return (struct validity){.chain_end_s = now_s + chain_s,
+                             .ticket_end_s = now_s + earlier(chain_s, lists_s)};
 }
 
 /* False: the session has no verified certificate. */
@@ -226,7 +246,7 @@ static void note_verified(SSL_SESSION *session, X509_STORE_CTX *store)
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
     struct validity validity = validity_of(store);
     struct rf_buf   note = {0};
-    bool            whole = true;
+    bool            whole = get_key(root_of(chain), &validity.root);
     rf_buf_append(&note, &validity, sizeof(validity));
     for (int i = 1; i + 1 < sk_X509_num(chain) && whole; i++) {
         unsigned char *der = NULL;
@@ -364,18 +384,51 @@ struct rf_result rf_tls_context(enum rf_tls_role role, const char *ca, const cha
     return rf_result(RF_OK);
 }
 
+#define CHECK_CRLS (X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL)
+
 struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256])
 {
     static const char what[] = "cannot use the revocation list";
     ERR_clear_error();
-    RF_TRY(check_file(what, crl, RF_FILE_PUBLIC, ret_why));
+    RF_TRY(check_file(what, crl, RF_FILE_REVOKING, ret_why));
     X509_STORE  *store = SSL_CTX_get_cert_store(context);
     X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
     if (lookup == NULL || X509_load_crl_file(lookup, crl, X509_FILETYPE_PEM) < 1) {
         return refuse(what, crl, ret_why);
     }
-    X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL);
+    X509_STORE_set_flags(store, CHECK_CRLS);
     return rf_result(RF_OK);
+}
+
+static bool inherit_identity(SSL_CTX *context, SSL_CTX *older)
+{
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(older, &chain);
+    SSL_CTX_set_mode(context, SSL_CTX_get_mode(older)); /* see build_chain_once */
+    return SSL_CTX_use_cert_and_key(context, SSL_CTX_get0_certificate(older),
+                                    SSL_CTX_get0_privatekey(older), chain, 1) == 1;
+}
+
+bool rf_tls_inherit(SSL_CTX *context, SSL_CTX *older, uint32_t parts)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(context);
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(older));
+    bool good = (parts & RF_TLS_IDENTITY) == 0 || inherit_identity(context, older);
+    for (int i = 0; good && i < sk_X509_OBJECT_num(objects); i++) {
+        X509     *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
+        X509_CRL *list = X509_OBJECT_get0_X509_CRL(sk_X509_OBJECT_value(objects, i));
+        if (ca != NULL && (parts & RF_TLS_CA) != 0) {
+            good = X509_STORE_add_cert(store, ca) == 1;
+        } else if (list != NULL && (parts & RF_TLS_CRL) != 0) {
+            good = X509_STORE_add_crl(store, list) == 1 &&
+                   X509_STORE_set_flags(store, CHECK_CRLS) == 1;
+        }
+    }
+    if ((parts & RF_TLS_CA) != 0 && sk_X509_NAME_num(SSL_CTX_get_client_CA_list(older)) > 0) {
+        SSL_CTX_set_client_CA_list(context, SSL_dup_CA_list(SSL_CTX_get_client_CA_list(older)));
+    }
+    ERR_clear_error();
+    return good;
 }
 
 /* ---- Open connections --------------------------------------------------------------------- */
@@ -393,6 +446,19 @@ static bool is_revoked(X509 *certificate, const SSL_CTX *context)
     return false;
 }
 
+static bool is_trusted(const struct ca_key *root, const SSL_CTX *context)
+{
+    STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
+        struct ca_key key;
+        if (get_key(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i)), &key) &&
+            memcmp(key.sha256, root->sha256, sizeof(key.sha256)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context)
 {
     X509  *certificate = SSL_get0_peer_certificate(ssl);
@@ -403,9 +469,11 @@ bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context)
         size < sizeof(struct validity)) {
         return false;
     }
+    struct validity validity;
+    memcpy(&validity, note, sizeof(validity));
     const unsigned char *at = (const unsigned char *)note + sizeof(struct validity);
     const unsigned char *end = (const unsigned char *)note + size;
-    bool                 revoked = is_revoked(certificate, context);
+    bool revoked = !is_trusted(&validity.root, context) || is_revoked(certificate, context);
     while (!revoked && at < end) {
         X509 *authority = d2i_X509(NULL, &at, end - at);
         revoked = authority == NULL || is_revoked(authority, context);
@@ -429,7 +497,10 @@ const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context)
                           : "the certificate of its authority is revoked";
         }
     }
-    return NULL;
+    struct ca_key root;
+    return get_key(root_of(chain), &root) && is_trusted(&root, context)
+               ? NULL
+               : "its CA is no longer in tls.ca";
 }
 
 uint64_t rf_tls_peer_end_ms(const SSL *ssl)
@@ -632,8 +703,9 @@ static bool usable(const char *ca, const char *cert, const char *key, char why[2
     return fine;
 }
 
-/* Verifies the context's own certificate as a peer with the same files would. False: the revocation lists are in the way. */
-static bool passes_lists(SSL_CTX *context, const struct rf_tls_files *files, char why[512])
+/* Verifies the context's own certificate as a peer with the same files would. If the revocation lists are in the way, returns the part
+ * that is at fault, and otherwise 0. */
+static uint32_t check_own_chain(SSL_CTX *context, const struct rf_tls_files *files, char why[512])
 {
     X509_STORE_CTX *store = X509_STORE_CTX_new();
     STACK_OF(X509) *chain = NULL;
@@ -670,14 +742,15 @@ static bool passes_lists(SSL_CTX *context, const struct rf_tls_files *files, cha
         fault = "is not signed by that authority, or its certificate lacks cRLSign";
         break;
     default:
-        return true;
+        return 0;
     }
     (void)say(why, "with %.110s no peer would accept %.110s: the revocation list of '%s' %s",
               files->crl, files->cert, issuer, fault);
-    return false;
+    return error == X509_V_ERR_CERT_REVOKED ? RF_TLS_IDENTITY : RF_TLS_CRL;
 }
 
-static bool check_crl(const struct rf_tls_files *files, char why[512])
+/* Returns the part that is at fault, or 0. */
+static uint32_t check_crl(const struct rf_tls_files *files, char why[512])
 {
     SSL_CTX *context = NULL;
     bool     has_chain =
@@ -686,34 +759,48 @@ static bool check_crl(const struct rf_tls_files *files, char why[512])
         context = SSL_CTX_new(TLS_client_method());
     }
     snprintf(why, 512, "out of memory");
-    bool fine = context != NULL && rf_ok(rf_tls_crl(context, files->crl, why)) &&
-                (!has_chain || passes_lists(context, files, why));
+    uint32_t faulty = RF_TLS_CRL;
+    if (context != NULL && rf_ok(rf_tls_crl(context, files->crl, why))) {
+        faulty = has_chain ? check_own_chain(context, files, why) : 0;
+    }
     SSL_CTX_free(context);
-    return fine;
+    return faulty == RF_TLS_CRL || rf_crl_history_check(files->crl, files->ca, files->data_dir, why)
+               ? faulty
+               : RF_TLS_CRL;
 }
 
-void rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, const char *node,
-                       void (*wrong)(void *user, const char *file, const char *why), void *user)
+uint32_t rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, const char *node,
+                           void (*wrong)(void *user, const char *file, const char *why), void *user)
 {
-    char why[512];
-    if (!usable(files->ca, NULL, NULL, why)) {
+    char     why[512];
+    uint32_t faulty = 0;
+    if (!rf_ok(check_file("cannot use the CA", files->ca, RF_FILE_REVOKING, why)) ||
+        !usable(files->ca, NULL, NULL, why)) {
         wrong(user, "ca", why);
+        faulty |= RF_TLS_CA;
     }
     if (!rf_ok(check_certificate(files->cert, cluster, node, why))) {
         wrong(user, "cert", why);
+        faulty |= RF_TLS_IDENTITY;
     }
     if (usable(NULL, files->cert, NULL, why) && !usable(NULL, files->cert, files->key, why)) {
         wrong(user, "key", why);
+        faulty |= RF_TLS_IDENTITY;
     }
-    if (files->crl[0] != 0 && !check_crl(files, why)) {
+    uint32_t by_crl = files->crl[0] == 0 ? 0 : check_crl(files, why);
+    if (by_crl != 0) {
         wrong(user, "crl", why);
+        faulty |= by_crl;
     }
     if (files->client_cert[0] != 0 && !usable(NULL, files->client_cert, NULL, why)) {
         wrong(user, "client_cert", why);
+        faulty |= RF_TLS_IDENTITY;
     } else if (files->client_cert[0] != 0 &&
                !usable(NULL, files->client_cert, files->client_key, why)) {
         wrong(user, "client_key", why);
+        faulty |= RF_TLS_IDENTITY;
     }
+    return faulty;
 }
 
 /* ---- The BIO ------------------------------------------------------------------------------ */

@@ -31,6 +31,17 @@ bool rf_tls_is_http2(const SSL *ssl);
  * sentence. Blocks: reads the file. */
 RF_CHECKED struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256]);
 
+/* The parts of a node's TLS files that can be reloaded separately. */
+enum rf_tls_part {
+    RF_TLS_CA = 1,
+    RF_TLS_CRL = 2,
+    RF_TLS_IDENTITY = 4, /* its own certificates and keys */
+};
+
+/* Copies parts of an older context into a new one that was made without their files. False: no memory.
+ * @param parts bits of enum rf_tls_part. Thread: that of the older context. */
+RF_CHECKED bool rf_tls_inherit(SSL_CTX *context, SSL_CTX *older, uint32_t parts);
+
 /* Peers speak frames to each other. One that dials may ask for HTTP instead, before the handshake (ALPN); after it, both know
  * whether the connection has HTTP. */
 void rf_tls_ask_http(SSL *ssl);
@@ -46,25 +57,28 @@ bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
                         uint64_t *ret_end_ms);
 /* Appends the serial number of the other side's certificate in hex, as `openssl x509 -serial` prints it. It must have shown one. */
 void rf_tls_put_serial(const SSL *ssl, struct rf_buf *to);
-/* Does a list of the context, which may be newer than the connection, revoke the certificate that gave the client its role, or one of its
- * authorities? Thread: that of the context. */
+/* Has the certificate that gave the client its role lost its trust? That is so if the context, which may be newer than the connection,
+ * lacks its root CA, or has a CRL that revokes a certificate of its chain. Thread: that of the context. */
 bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context);
-/* Why an open connection with another node must end: a certificate of its chain has expired, or a list of the context revokes it.
+/* Why an open connection with another node must end: a certificate of its chain has expired, a CRL of the context revokes it,
+ * or the context lacks its root CA.
  * A constant; NULL: it may go on. Call it after the handshake. Thread: that of the context. */
 const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context);
 /* When the first certificate of the peer's chain expires, by the wall clock. */
 uint64_t rf_tls_peer_end_ms(const SSL *ssl);
 
 /* A node's files (PEM). crl: "" without one; client_cert and client_key: "" when the others serve HTTPS,
- * too. */
+ * too. data_dir has the node's copy of the last CRL that it accepted (io/crl_history.h). */
 struct rf_tls_files {
-    const char *ca, *cert, *key, *crl, *client_cert, *client_key;
+    const char *ca, *cert, *key, *crl, *client_cert, *client_key, *data_dir;
 };
 /* Checks that a node can use these files: a CA, a certificate that names the node and is valid
- * now, the key that belongs to it, and revocation lists with which peers accept it. Calls `wrong` for each file that is not usable, with its
- * member's name and a sentence. Blocks: reads files. */
-void rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, const char *node,
-                       void (*wrong)(void *user, const char *file, const char *why), void *user);
+ * now, the key that belongs to it, and revocation lists with which peers accept it and which undo no revocation. Calls `wrong`
+ * for each file that is not usable, with its member's name and a sentence. Returns the parts that must not be used (enum rf_tls_part).
+ * Blocks: reads files. */
+uint32_t rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, const char *node,
+                           void (*wrong)(void *user, const char *file, const char *why),
+                           void *user);
 /* The seconds until the first certificate or list of revoked ones in these files ends: below 0 when it has ended,
  * INT64_MAX when none ends. The name of its file's member goes to ret_file: a constant, "" without one. Files that
  * cannot be read are left out. Blocks: reads files. */

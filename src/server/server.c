@@ -65,7 +65,7 @@ static bool load_config(struct rf_server *server, const char *path, bool *ret_un
         rf_problem(&problems, "out of memory");
     }
     rf_server_watch_begin(server);
-    rf_check_certificate(config, &problems);
+    (void)rf_check_certificate(config, &problems);
     rf_note_tls_end(server, config);
     (void)rf_audit_file_check(config, &problems);
     (void)rf_tokens_load(config, &server->catalog.rights.file, &problems).rc;
@@ -279,6 +279,7 @@ static bool open_db(struct rf_server *server)
     if (!rf_ok(added)) {
         return fail_start(rf_rc_text(added.rc));
     }
+    rf_server_keep_crl(server, config);
     start_hooks(server);
     return open_change_log(server);
 }

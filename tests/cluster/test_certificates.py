@@ -5,8 +5,9 @@ import ssl
 import time
 
 import pytest
-from harness.cluster import until
-from harness.edge import Raw, hello, make_ca, one_node, run
+from harness.cluster import Cluster, until
+from harness.edge import Raw, hello, make_ca, make_cert, one_node, run, start_fails
+from harness.settings import SHORT_TIMEOUT
 
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
 STATUS = "GET /admin/v1/tables HTTP/1.1\r\nHost: a\r\n\r\n"
@@ -215,3 +216,161 @@ def test_curves(node, root, tmp_path, curve):
     reload(node)
     client = root.issue(ROLE, tmp_path / "client", curve=curve)
     assert [Session(node, client, version).status() for version in VERSIONS] == [200, 200]
+
+
+# ---- Removing a CA ----
+
+def trust(node, *authorities):
+    """Gives the node a CA file of its own, with the cluster's CA and these."""
+    (node.dir / "trusted.crt").write_text("".join((folder / "ca.crt").read_text() for folder in (node.cluster.dir, *(one.folder for one in authorities))))
+    node.configure({"tls.ca": "trusted.crt"})
+
+
+@pytest.mark.slow
+def test_clients_of_a_removed_ca(node, tmp_path):
+    """Their open connections, resumed sessions, long polls and event streams end. Both CAs have the same name, and the other one's clients go on."""
+    removed, kept = Authority(make_ca(tmp_path / "removed")), Authority(make_ca(tmp_path / "kept"))
+    certs = removed.issue(ROLE, tmp_path / "a"), removed.below(tmp_path / "middle").issue(ROLE, tmp_path / "b"), make_cert(node.cluster.dir, ROLE, tmp_path / "c")
+    trust(node, removed)
+    reload(node)
+    sessions = [Session(node, cert, version) for cert in certs for version in VERSIONS]
+    watcher, reader = (Session(node, certs[0], VERSIONS[1]) for _ in range(2))
+    for session in (*sessions, watcher, reader):
+        assert (session.status(), session.status()) == (200, 200) and session.socket.session_reused
+    after = node.put("k", "v").json()["version"]
+    watcher.send(f"GET /api/v1/tables/default/items/k?wait=60s&after={after} HTTP/1.1\r\nHost: a\r\n\r\n")
+    assert reader.send("GET /admin/v1/events HTTP/1.1\r\nHost: a\r\n\r\n").response(head=True)[0] == 200
+    trust(node, kept)
+    reload(node)
+    assert node.put("k", "secret").ok and node.request("POST", "/admin/v1/log-level", json={"level": "info"}).ok
+    assert [session.send(STATUS).response()[0] for session in sessions] == [401] * 4 + [200] * 2
+    assert sessions[0].closed() and watcher.response(head=True)[0] == 304
+    while reader.more():
+        assert b"log-level" not in reader.kept
+    assert [session.status() for session in sessions] == [401] * 4 + [200] * 2
+
+
+@pytest.mark.slow
+def test_a_renewed_ca_keeps_its_connections(node, tmp_path):
+    """Its certificate is another one, but its key is the same."""
+    authority = Authority(make_ca(tmp_path / "ca"))
+    trust(node, authority)
+    reload(node)
+    session = Session(node, authority.issue(ROLE, tmp_path / "client"), VERSIONS[1])
+    assert session.status() == 200
+    run("openssl", "x509", "-in", tmp_path / "ca/ca.crt", "-signkey", tmp_path / "ca/ca.key", "-days", "9", "-out", tmp_path / "renewed.crt")
+    (tmp_path / "renewed.crt").rename(tmp_path / "ca/ca.crt")
+    trust(node, authority)
+    reload(node)
+    assert session.send(STATUS).response()[0] == 200
+
+
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_TIMEOUT)
+def test_a_node_of_a_removed_ca(tmp_path):
+    """The others close the links that they have dialed and those that they have accepted, although the node itself still trusts them."""
+    removed = Authority(make_ca(tmp_path / "removed"))
+    with Cluster(start=False) as cluster:
+        n1, n2, n3 = cluster.nodes
+        removed.issue("ringfort://dev/node/n3", n3.dir / "peer")
+        n3.configure({"tls.cert": "peer.crt", "tls.key": "peer.key", "tls.client_cert": "node.crt", "tls.client_key": "node.key"})
+        for node in cluster.nodes:
+            trust(node, removed)
+        cluster.start_all()
+        until(lambda: all(node.put(f"k{i}", "v", w=3).ok for node in cluster.nodes for i in range(8)), "all links are up")
+        for node in (n1, n2):
+            trust(node)
+            reload(node)
+        assert n1.put("k0", "secret").ok and n1.put("k1", "v", w=3).status_code >= 500
+        assert n3.put("k2", "forged").status_code >= 500 and n3.get("k0", consistency="strong").status_code >= 500
+        assert n1.value("k2", consistency="strong") == b"v"
+        n1.wait_log("its CA is no longer in tls.ca")
+
+
+@pytest.mark.slow
+def test_a_member_of_a_removed_ca_relays_no_more(node, tmp_path):
+    removed = Authority(make_ca(tmp_path / "removed"))
+    trust(node, removed)
+    reload(node)
+    relay = Session(node, removed.issue("ringfort://dev/node/n1", tmp_path / "member"), VERSIONS[1])
+    relay.port = node.peer_port
+    relay.context.set_alpn_protocols(["http/1.1"])
+    assert relay.status() == 401
+    trust(node)
+    reload(node)
+    relay.socket.settimeout(20)  # an idle one is closed after a minute
+    assert relay.closed()
+
+
+# ---- Revocations and faulty files ----
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["key", "expired certificate", "revoked certificate"])
+def test_a_faulty_node_certificate_delays_no_revocation(node, root, tmp_path, fault):
+    """The node keeps its former certificate, but uses the new CRL and the new CA file."""
+    removed = Authority(make_ca(tmp_path / "removed", "removed CA"))
+    trust(node, removed)
+    (node.dir / "crl.pem").write_text(root.crl() + removed.crl())
+    set_tls(node, "crl: crl.pem")
+    reload(node)
+    certs = root.issue(ROLE, tmp_path / "a"), removed.issue(ROLE, tmp_path / "b"), root.issue(ROLE, tmp_path / "c")
+    sessions = [Session(node, cert, VERSIONS[1]) for cert in certs]
+    assert [session.status() for session in sessions] == [200] * 3
+    if fault == "key":
+        (node.dir / "node.key").write_text(certs[0][1].read_text())
+    elif fault == "expired certificate":
+        make_cert(root.folder, "ringfort://dev/node/n1", node.dir / "node", days=-1)
+    (node.dir / "crl.pem").write_text(root.crl(certs[0][0], *([node.dir / "node.crt"] if fault == "revoked certificate" else [])) + removed.crl())
+    trust(node)
+    assert node.request("POST", "/admin/v1/config/reload").status_code == 422
+    assert [session.send(STATUS).response()[0] for session in sessions] == [401, 401, 200]
+    assert [session.status() for session in sessions] == [401, 401, 200]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", ["deleted", "emptied", "expired", "older", "without the root's list"])
+def test_a_faulty_crl_undoes_no_revocation(node, root, tmp_path, fault):
+    """The node keeps the former CRL, still notices a removed CA, and does not start with the file."""
+    removed, middle = Authority(make_ca(tmp_path / "removed", "removed CA")), root.below(tmp_path / "middle")
+    own = root.below(tmp_path / "own")
+    own.issue("ringfort://dev/node/n1", node.dir / "node")
+    certs = middle.issue(ROLE, tmp_path / "a"), removed.issue(ROLE, tmp_path / "b"), own.issue(ROLE, tmp_path / "c")
+    crl, others = node.dir / "crl.pem", middle.crl() + removed.crl() + own.crl()
+    texts = {"emptied": "", "expired": root.crl(end=time.time() - 60) + others, "older": root.crl() + others, "without the root's list": others}
+    newest = root.crl(middle.folder / "ca.crt") + others
+    crl.write_text(newest)
+    trust(node, removed)
+    set_tls(node, "crl: crl.pem")
+    reload(node)
+
+    def statuses():
+        return [Session(node, cert, VERSIONS[1]).status() for cert in certs]
+    assert statuses() == [401, 200, 200]
+    crl.unlink()
+    if fault != "deleted":
+        crl.write_text(texts[fault])
+    trust(node)
+    answer = node.request("POST", "/admin/v1/config/reload")
+    assert answer.status_code == 422 and "tls.crl" in answer.json()["problems"] and statuses() == [401, 401, 200]
+    node.kill()
+    assert node.cluster.cli("config", "check", node.dir / "ringfort.yaml", check=False).returncode == 2
+    code, said = start_fails(node.dir / "ringfort.yaml")
+    assert code != 0 and "tls.crl" in said, said
+
+
+@pytest.mark.slow
+def test_only_a_newer_crl_may_drop_a_revocation(node, root, tmp_path):
+    """A node also remembers the CRL that it has started with."""
+    client = root.issue(ROLE, tmp_path / "client")
+    crl, older, index = node.dir / "crl.pem", root.crl(), (root.folder / "index.txt").read_text()
+    node.stop()
+    crl.write_text(root.crl(client[0]))
+    set_tls(node, "crl: crl.pem")
+    node.start()
+    node.kill()
+    crl.write_text(older)
+    assert "older than" in start_fails(node.dir / "ringfort.yaml")[1]
+    (root.folder / "index.txt").write_text(index)
+    root.ca("-gencrl", "-crldays", "1", "-out", crl)
+    node.start()
+    assert Session(node, client, VERSIONS[1]).status() == 200

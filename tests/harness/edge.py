@@ -25,11 +25,11 @@ def run(*words):
     subprocess.run(words, check=True, capture_output=True)
 
 
-def make_ca(folder):
+def make_ca(folder, name="foreign CA"):
     """Creates an unknown certificate authority and returns its folder."""
     folder.mkdir(parents=True, exist_ok=True)
     run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-        "-subj", "/CN=foreign CA", "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
+        "-subj", f"/CN={name}", "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
     return folder
 
 

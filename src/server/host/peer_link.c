@@ -170,7 +170,7 @@ bool rf_link_owns_id(const struct rf_link *link, uint64_t node)
     return member == RF_NO_MEMBER || strcmp(view->ring->members[member].name, link->name) == 0;
 }
 
-/* Checks that the certificate names a node of this cluster. Otherwise refuses the link, before any frame is read. */
+/* Checks that the certificate names a node of this cluster, and is still trusted. Otherwise refuses the link, before any frame is read. */
 bool rf_link_check_certificate(struct rf_link *link)
 {
     char cluster[64];
@@ -192,7 +192,12 @@ bool rf_link_check_certificate(struct rf_link *link)
         rf_link_refuse(link, FOREIGN_CLUSTER);
         return false;
     }
-    return true;
+    /* The handshake may have begun before the last reload. */
+    const char *fault = rf_tls_peer_fault(rf_conn_ssl(link->conn), link->host->peers.server_tls);
+    if (fault != NULL) {
+        rf_link_refuse(link, fault);
+    }
+    return fault == NULL;
 }
 
 /* The hello must agree with the certificate. */

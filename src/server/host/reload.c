@@ -10,11 +10,14 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "io/clock.h"
+#include "io/crl_history.h"
+#include "io/fs_posix.h"
 #include "io/tls.h"
 #include "server/host/control_host.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/tables.h"
 #include "server/host/apply_map.h"
+#include "storage/file/whole_file.h"
 
 void rf_live_init(struct rf_live *live, const struct rf_node_config *config, struct rf_auth *auth)
 {
@@ -35,23 +38,27 @@ void rf_live_init(struct rf_live *live, const struct rf_node_config *config, str
 struct rf_result rf_contexts_make(const struct rf_node_config *config,
                                   struct rf_reload *ret_contexts, char ret_why[256])
 {
-    bool        own = config->tls.client_cert[0] == 0;
-    const char *cert = own ? config->tls.cert : config->tls.client_cert;
-    const char *key = own ? config->tls.key : config->tls.client_key;
-    RF_TRY(rf_tls_context(RF_TLS_PEER_SERVER, config->tls.ca, config->tls.cert, config->tls.key,
-                          &ret_contexts->peer_server, ret_why));
-    RF_TRY(rf_tls_context(RF_TLS_PEER_CLIENT, config->tls.ca, config->tls.cert, config->tls.key,
-                          &ret_contexts->peer_client, ret_why));
-    if (config->tls.crl[0] != 0) {
-        RF_TRY(rf_tls_crl(ret_contexts->peer_server, config->tls.crl, ret_why));
-        RF_TRY(rf_tls_crl(ret_contexts->peer_client, config->tls.crl, ret_why));
+    uint32_t    inherited = ret_contexts->inherited;
+    bool        has_identity = (inherited & RF_TLS_IDENTITY) == 0;
+    const char *ca = (inherited & RF_TLS_CA) == 0 ? config->tls.ca : NULL;
+    const char *cert = has_identity ? config->tls.cert : NULL;
+    const char *key = has_identity ? config->tls.key : NULL;
+    RF_TRY(rf_tls_context(RF_TLS_PEER_SERVER, ca, cert, key, &ret_contexts->peer_server, ret_why));
+    RF_TRY(rf_tls_context(RF_TLS_PEER_CLIENT, ca, cert, key, &ret_contexts->peer_client, ret_why));
+    if (has_identity && config->tls.client_cert[0] != 0) {
+        cert = config->tls.client_cert;
+        key = config->tls.client_key;
     }
-    RF_TRY(rf_tls_context(RF_TLS_HTTPS, config->tls.ca, cert, key, &ret_contexts->https, ret_why));
+    RF_TRY(rf_tls_context(RF_TLS_HTTPS, ca, cert, key, &ret_contexts->https, ret_why));
     if (config->http.http2) {
         rf_tls_offer_http2(ret_contexts->https);
     }
-    return config->tls.crl[0] == 0 ? rf_result(RF_OK)
-                                   : rf_tls_crl(ret_contexts->https, config->tls.crl, ret_why);
+    if (config->tls.crl[0] != 0 && (inherited & RF_TLS_CRL) == 0) {
+        RF_TRY(rf_tls_crl(ret_contexts->peer_server, config->tls.crl, ret_why));
+        RF_TRY(rf_tls_crl(ret_contexts->peer_client, config->tls.crl, ret_why));
+        RF_TRY(rf_tls_crl(ret_contexts->https, config->tls.crl, ret_why));
+    }
+    return rf_result(RF_OK);
 }
 
 struct wrong_files {
@@ -69,19 +76,22 @@ static void on_wrong_file(void *user, const char *file, const char *why)
 
 static struct rf_tls_files files_of(const struct rf_node_config *config)
 {
-    return (struct rf_tls_files){config->tls.ca,  config->tls.cert,        config->tls.key,
-                                 config->tls.crl, config->tls.client_cert, config->tls.client_key};
+    return (struct rf_tls_files){
+        config->tls.ca,          config->tls.cert,       config->tls.key,      config->tls.crl,
+        config->tls.client_cert, config->tls.client_key, config->node.data_dir};
 }
 
-void rf_check_certificate(const struct rf_node_config *config, struct rf_problems *problems)
+uint32_t rf_check_certificate(const struct rf_node_config *config, struct rf_problems *problems)
 {
     struct wrong_files  wrong = {config, problems};
     struct rf_tls_files files = files_of(config);
     if (config->tls.ca[0] == 0 || config->tls.cert[0] == 0 || config->tls.key[0] == 0 ||
         config->cluster.name[0] == 0 || config->node.name[0] == 0) {
-        return; /* these are problems of the configuration already */
+        return RF_TLS_CA | RF_TLS_CRL |
+               RF_TLS_IDENTITY; /* these are problems of the configuration already */
     }
-    rf_tls_check_node(&files, config->cluster.name, config->node.name, on_wrong_file, &wrong);
+    return rf_tls_check_node(&files, config->cluster.name, config->node.name, on_wrong_file,
+                             &wrong);
 }
 
 /* ---- Certificates end --------------------------------------------------------------------- */
@@ -126,12 +136,27 @@ static void warn_of_end(struct rf_server *server)
 
 static void swap_context(SSL_CTX **mine, SSL_CTX **theirs)
 {
-    rf_assert(*mine != NULL);
-    if (*theirs != NULL) {
-        SSL_CTX *old = *mine;
-        *mine = *theirs;
-        *theirs = old; /* connections that use it hold references of their own */
+    SSL_CTX *old = *mine;
+    rf_assert(old != NULL && *theirs != NULL);
+    *mine = *theirs;
+    *theirs = old; /* connections that use it hold references of their own */
+}
+
+/* Switches to the new contexts, and ends what they no longer trust. */
+static void take_contexts(struct rf_shard_host *host, struct rf_reload *reload)
+{
+    if (!rf_tls_inherit(reload->https, host->https, reload->inherited) ||
+        !rf_tls_inherit(reload->peer_server, host->peers.server_tls, reload->inherited) ||
+        !rf_tls_inherit(reload->peer_client, host->peers.client_tls, reload->inherited)) {
+        rf_log(RF_LOG_ERROR, "reload_failed",
+               "text=\"out of memory; run `ringfort config reload`\"");
+        return;
     }
+    swap_context(&host->https, &reload->https);
+    swap_context(&host->peers.server_tls, &reload->peer_server);
+    swap_context(&host->peers.client_tls, &reload->peer_client);
+    rf_links_sweep(host);
+    host->base.server->client_ops->check_certificates(host);
 }
 
 static bool take_reload(struct rf_task *task, struct rf_thread *thread)
@@ -146,14 +171,7 @@ static bool take_reload(struct rf_task *task, struct rf_thread *thread)
         rf_rights_swap(host, &reload->live.auth);
     }
     rf_audit_log_configure(&host->audit, &reload->audit);
-    bool renews = reload->https != NULL;
-    swap_context(&host->https, &reload->https);
-    swap_context(&host->peers.server_tls, &reload->peer_server);
-    swap_context(&host->peers.client_tls, &reload->peer_client);
-    if (renews) {
-        rf_links_sweep(host);
-        host->base.server->client_ops->check_certificates(host);
-    }
+    take_contexts(host, reload);
     return true;
 }
 
@@ -190,11 +208,11 @@ static void on_table_changed(const char *what, bool live, void *user)
     put_item(live ? &report->live : &report->restart, what);
 }
 
-/* Sends each shard new TLS contexts and the tokens. Those that are wrong stay NULL: the shard keeps its old ones.
- * Returns whether all shards get them. */
+/* Sends each shard new TLS contexts and the tokens. Returns whether all shards get them.
+ * @param auth NULL: the shards keep their tokens @param inherited as in struct rf_reload */
 static bool send_to_shards(struct rf_server *server, struct rf_thread *control,
-                           const struct rf_node_config *config, struct rf_auth *auth, bool tls_ok,
-                           struct rf_problems *problems)
+                           const struct rf_node_config *config, struct rf_auth *auth,
+                           uint32_t inherited, struct rf_problems *problems)
 {
     char why[256] = "out of memory";
     bool all = true;
@@ -204,8 +222,9 @@ static bool send_to_shards(struct rf_server *server, struct rf_thread *control,
         if (reload != NULL) {
             rf_live_init(&reload->live, config, auth);
             reload->audit = config->audit;
+            reload->inherited = inherited;
         }
-        bool made = reload != NULL && (!tls_ok || rf_ok(rf_contexts_make(config, reload, why)));
+        bool made = reload != NULL && rf_ok(rf_contexts_make(config, reload, why));
         if (made) {
             reload->task = (struct rf_task){.run = take_reload, .release = release_reload};
             rf_task_send(control, s, &reload->task);
@@ -259,7 +278,34 @@ static uint64_t digest_files(const struct rf_node_config *config)
     return digest;
 }
 
-/* Loads the tokens file. False: it is wrong, or cannot be taken over while the server runs; the tokens stay. */
+void rf_server_keep_crl(const struct rf_server *server, const struct rf_node_config *config)
+{
+    const char   *dir = server->config.node.data_dir;
+    char          path[RF_PATH_MAX + 32];
+    struct rf_buf crl = {0}, kept = {0};
+    if (config->tls.crl[0] == 0) {
+        return;
+    }
+    snprintf(path, sizeof(path), "%s/" RF_CRL_HISTORY_FILE, dir);
+    struct rf_result result = rf_whole_file_read(rf_fs_posix(), config->tls.crl, &crl);
+    bool             is_kept = rf_ok(rf_whole_file_read(rf_fs_posix(), path, &kept)) &&
+                   rf_slice_eq(rf_buf_slice(&crl), rf_buf_slice(&kept));
+    /* A file that has changed since its check is left to the next reload. */
+    if (rf_ok(result) && !is_kept && digest_files(config) == server->watched.taken) {
+        result = rf_whole_file_write(rf_fs_posix(), dir, RF_CRL_HISTORY_FILE, rf_buf_slice(&crl));
+    }
+    if (!rf_ok(result)) {
+        rf_log(
+            RF_LOG_WARN, "crl_not_kept",
+            "why=\"%s\" text=\"tls.crl is in use, but without its copy in the data directory the "
+            "node cannot refuse an older CRL; fix the cause, and run `ringfort config reload`\"",
+            rf_rc_text(result.rc));
+    }
+    rf_buf_fini(&crl);
+    rf_buf_fini(&kept);
+}
+
+/* Loads the tokens file. If it has mistakes, only its removals take effect. False: the tokens stay as they are. */
 static bool load_tokens(struct rf_server *server, const struct rf_node_config *config,
                         struct rf_problems *problems)
 {
@@ -271,6 +317,9 @@ static bool load_tokens(struct rf_server *server, const struct rf_node_config *c
     if (loaded) {
         server->catalog.rights.file = *tokens;
         server->catalog.rights.requests_per_second = config->limits.requests_per_second;
+    } else if (rc == RF_CONFIG_INVALID && same &&
+               strcmp(config->auth.tokens_file, rf_server_config(server)->auth.tokens_file) == 0) {
+        loaded = rf_tokens_drop_removed(config->auth.tokens_file, &server->catalog.rights.file);
     }
     if (rc == RF_NO_MEMORY || (loaded && !rf_rights_join(&server->catalog))) {
         rf_problem(problems, "out of memory");
@@ -287,12 +336,16 @@ static void apply(struct rf_server *server, struct rf_thread *control,
     server->watched.taken = digest_files(
         config); /* before the files are read: later changes are seen by the next call */
     bool     tokens = load_tokens(server, config, problems);
-    uint32_t before_tls = problems->count;
-    rf_check_certificate(config, problems);
+    uint32_t faulty = rf_check_certificate(config, problems);
+    if ((faulty & RF_TLS_CRL) == 0) {
+        rf_server_keep_crl(server, config);
+    }
+    /* A valid CA file or CRL takes effect whatever else is wrong, because it may revoke access. A new certificate may depend on both. */
+    uint32_t inherited = faulty == 0 ? 0 : faulty | RF_TLS_IDENTITY;
     if (!send_to_shards(server, control, config, tokens ? server->catalog.rights.auth : NULL,
-                        problems->count == before_tls, problems)) {
+                        inherited, problems)) {
         server->watched.taken = 0; /* the next rf_server_watch tries again */
-    } else if (problems->count == before_tls) {
+    } else if (faulty == 0) {
         rf_note_tls_end(server, config);
     }
     rf_clock_set_offset(config->clock.test_offset_ms);
@@ -309,7 +362,7 @@ static void check_only(const struct rf_node_config *config, struct rf_problems *
     if (tokens != NULL) {
         (void)rf_tokens_load(config, tokens, problems).rc;
     }
-    rf_check_certificate(config, problems);
+    (void)rf_check_certificate(config, problems);
     rf_mem_free(tokens);
 }
 

@@ -11,18 +11,20 @@
 struct rf_reload {
     struct rf_task         task;
     struct rf_audit_config audit;
-    struct rf_live         live;                              /* auth NULL: keep the old tokens */
-    SSL_CTX               *https, *peer_server, *peer_client; /* NULL: keep the old ones */
+    struct rf_live         live; /* auth NULL: keep the old tokens */
+    SSL_CTX               *https, *peer_server, *peer_client;
+    uint32_t
+        inherited; /* enum rf_tls_part: what these lack, and take from the thread's old contexts */
 };
 
 /* Fills `live`, which gets a reference to `auth`; NULL stays NULL. */
 void rf_live_init(struct rf_live *live, const struct rf_node_config *config, struct rf_auth *auth);
-/* The three contexts of a thread. RF_OK, or RF_CONFIG_INVALID with a sentence. Blocks. */
+/* The three contexts of a thread. RF_OK, or RF_CONFIG_INVALID with a sentence. They lack the parts in `ret_contexts->inherited`. Blocks. */
 RF_CHECKED struct rf_result rf_contexts_make(const struct rf_node_config *config,
                                              struct rf_reload *ret_contexts, char ret_why[256]);
 
-/* Reads all files again and sends the settings to the shards. A file that is wrong changes
- * nothing and is logged. Appends the members "reloaded", "restart_needed", "problems" and "warnings" to
+/* Reads all files again and sends the settings to the shards. A file that is wrong is
+ * logged, and holds back no revocation in another file. Appends the members "reloaded", "restart_needed", "problems" and "warnings" to
  * ret_report. True when nothing was wrong. Thread: control. Blocks: reads files. */
 bool rf_server_reload(struct rf_server *server, struct rf_thread *control,
                       struct rf_buf *ret_report);
@@ -44,8 +46,11 @@ void rf_note_tls_end(struct rf_server *server, const struct rf_node_config *conf
 int64_t rf_tls_left_s(const struct rf_server *server);
 
 /* Checks that the node's certificate names this node and is valid now. Adds problems to the
- * list. Blocks. */
-void rf_check_certificate(const struct rf_node_config *config, struct rf_problems *problems);
+ * list, and returns the faulty parts (enum rf_tls_part). Blocks. */
+uint32_t rf_check_certificate(const struct rf_node_config *config, struct rf_problems *problems);
+
+/* Copies the CRL that has just been accepted to the data directory (io/crl_history.h). Logs a failure. Blocks. */
+void rf_server_keep_crl(const struct rf_server *server, const struct rf_node_config *config);
 
 /* The configuration of the last reload, or else that of the start. Thread: control's. */
 const struct rf_node_config *rf_server_config(const struct rf_server *server);

@@ -217,7 +217,8 @@ static void on_ready(struct rf_conn *conn)
     char             cluster[64], name[64];
     if (!rf_tls_identity(rf_conn_ssl(conn), "node", cluster, name) ||
         strcmp(cluster, wanted) != 0 || strcmp(name, relay->name) != 0 ||
-        !rf_tls_is_http(rf_conn_ssl(conn))) {
+        !rf_tls_is_http(rf_conn_ssl(conn)) ||
+        rf_tls_peer_fault(rf_conn_ssl(conn), relay->host->peers.server_tls) != NULL) {
         rf_conn_abort(conn, "it is another node");
         return;
     }
