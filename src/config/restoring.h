@@ -28,7 +28,16 @@ static inline bool rf_is_restoring(const struct rf_restoring *restoring)
     return restoring->id[0] != 0;
 }
 /* The units that are stored. */
-uint64_t rf_restoring_done(const struct rf_restoring *restoring);
+uint64_t           rf_restoring_done(const struct rf_restoring *restoring);
+static inline bool rf_restoring_is_complete(const struct rf_restoring *restoring)
+{
+    return rf_restoring_done(restoring) == (uint64_t)restoring->units;
+}
+/* Is the table part of a restore of all tables? */
+static inline bool rf_restoring_is_of_all(const struct rf_restoring *restoring)
+{
+    return rf_slice_starts_with(rf_slice_str(restoring->source), rf_slice_str("all."));
+}
 
 /* Why a table cannot go from one state to the other; NULL: it can. A restore begins with a new table, only goes forward, and
  * opens the table when all is done. @param before NULL: there is no such table */

@@ -503,6 +503,7 @@ struct rf_auth *rf_auth_take(struct rf_auth *auth)
 void rf_auth_drop(struct rf_auth *auth)
 {
     if (auth != NULL && atomic_fetch_sub(&auth->refs, 1) == 1) {
+        rf_blob_drop(auth->inactive);
         rf_mem_free(auth);
     }
 }

@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 
+#include "base/blob.h"
 #include "base/rate.h"
 #include "config/node_config.h"
 
@@ -55,6 +56,8 @@ struct rf_auth {
     bool             open; /* auth: none */
     struct rf_tokens tokens;
     struct rf_rate   rates[RF_ROLES_BUILT_IN + RF_ROLES_MAX]; /* as rf_auth_role */
+    /* The inactive roles and tokens, which give no access, as JSON for listings (server/catalog/rights.h). One reference, or NULL. */
+    struct rf_blob *inactive;
 };
 
 /* Loads and checks the auth.tokens_file if the configuration names one; mistakes are added to the problems. RF_OK,

@@ -1,5 +1,7 @@
 #include "ring/map_rights.h"
 
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -29,6 +31,18 @@ uint64_t rf_map_right_digest(const struct rf_map *map, const char *name)
     return right == NULL ? 0 : digest_of(right, 0) | 1;
 }
 
+struct rf_slice rf_map_right_text(const struct rf_map *map, const char *name)
+{
+    const struct rf_map_right *right = find(map, name);
+    return right == NULL ? rf_slice(NULL, 0) : rf_slice(right->text->data, right->text->size);
+}
+
+uint64_t rf_map_restores(const struct rf_map *map)
+{
+    uint64_t n = 0;
+    return rf_slice_number(rf_map_right_text(map, RF_RIGHTS_RESTORES), &n) ? n : 0;
+}
+
 /* ---- The next map --------------------------------------------------------------------------- */
 
 static size_t size_of(const struct rf_map *map)
@@ -56,27 +70,54 @@ static bool append(struct rf_map *map, const char *name, struct rf_blob *text)
     return true;
 }
 
-static const char *take_away(struct rf_map *map, struct rf_map_right *right)
+static void take_away(struct rf_map *map, struct rf_map_right *right)
 {
-    if (right == NULL) {
-        return "it does not exist";
-    }
     rf_assert(map->n_rights != 0);
     rf_blob_drop(right->text);
     memmove(right, right + 1, sizeof(*right) * (size_t)(map->rights + map->n_rights - (right + 1)));
     map->n_rights--;
-    map->epoch++;
-    return NULL;
 }
 
-const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice text)
+static bool is_inactive(const char *name)
+{
+    return name[0] == RF_RIGHT_INACTIVE[0];
+}
+
+/* The inactive entry for an active name, or the reverse. NULL: there is none. */
+static struct rf_map_right *find_twin(const struct rf_map *map, const char *name)
+{
+    char twin[RF_RIGHT_NAME_MAX + 2];
+    snprintf(twin, sizeof(twin), RF_RIGHT_INACTIVE "%s", name);
+    return find(map, is_inactive(name) ? name + 1 : twin);
+}
+
+/* The names grow by a byte, which may take the map slightly above RF_RIGHTS_BYTES_MAX. */
+static void deactivate_all(struct rf_map *map)
+{
+    /* Release 0.4.0 may have added an active twin, which is then the newer one. */
+    for (uint32_t i = map->n_rights; i-- > 0;) {
+        if (is_inactive(map->rights[i].name) && find_twin(map, map->rights[i].name) != NULL) {
+            take_away(map, &map->rights[i]);
+        }
+    }
+    for (uint32_t i = 0; i < map->n_rights; i++) {
+        char  *name = map->rights[i].name;
+        size_t size = strlen(name);
+        if (!is_inactive(name) && strcmp(name, RF_RIGHTS_RESTORES) != 0 &&
+            size < RF_RIGHT_NAME_MAX) {
+            memmove(name + 1, name, size + 1);
+            name[0] = RF_RIGHT_INACTIVE[0];
+        }
+    }
+}
+
+static const char *set_text(struct rf_map *map, const char *name, struct rf_slice text)
 {
     struct rf_map_right *right = find(map, name);
-    if (text.size == 0) {
-        return take_away(map, right);
-    }
-    size_t more = OVERHEAD + strlen(name) + text.size;
-    if (text.size > RF_RIGHT_TEXT_MAX || size_of(map) + more > RF_RIGHTS_BYTES_MAX) {
+    bool                 is_restore = strcmp(name, RF_RIGHTS_RESTORES) == 0;
+    size_t               more = OVERHEAD + strlen(name) + text.size;
+    if (text.size > RF_RIGHT_TEXT_MAX ||
+        (size_of(map) + more > RF_RIGHTS_BYTES_MAX && !is_restore)) {
         return "the cluster has too many roles and tokens: together they may have 128 KiB. Remove "
                "those that nobody uses";
     }
@@ -89,8 +130,34 @@ const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice t
         rf_blob_drop(right->text);
         right->text = blob;
     }
-    map->epoch++;
+    struct rf_map_right *twin = find_twin(map, name);
+    if (twin != NULL) {
+        take_away(map, twin);
+    }
+    if (is_restore) {
+        deactivate_all(map);
+    }
     return NULL;
+}
+
+const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice text)
+{
+    struct rf_map_right *right = find(map, name);
+    bool                 activates = is_inactive(name) && rf_slice_is(text, RF_RIGHT_ACTIVATE);
+    const char          *why = NULL;
+    if (right == NULL && (text.size == 0 || activates)) {
+        why = "it does not exist";
+    } else if (text.size == 0) {
+        take_away(map, right);
+    } else if (is_inactive(name) && find_twin(map, name) != NULL) {
+        why = "an active one has this name";
+    } else if (activates) {
+        memmove(right->name, right->name + 1, strlen(right->name));
+    } else {
+        why = set_text(map, name, text);
+    }
+    map->epoch += why == NULL;
+    return why;
 }
 
 /* ---- Copies and bytes ----------------------------------------------------------------------- */

@@ -12,6 +12,14 @@
 #define RF_RIGHTS_BYTES_MAX                                                                        \
     131072u /* of all names and texts: every change of the map carries them */
 
+/* A role or token whose name begins with this is inactive: it comes from a backup or snapshot, may have been revoked since, and gives no
+ * access until an operator activates it. */
+#define RF_RIGHT_INACTIVE "~"
+/* The text that activates an inactive role or token, when it is granted to its name. */
+#define RF_RIGHT_ACTIVATE "activate"
+/* The name of an entry whose text counts, in decimal, how often the cluster has been restored from snapshots. */
+#define RF_RIGHTS_RESTORES "restores"
+
 struct rf_map_right {
     char            name[RF_RIGHT_NAME_MAX + 1];
     struct rf_blob *text;
@@ -19,7 +27,12 @@ struct rf_map_right {
 
 /* A number for the text of this name; 0: there is none. */
 uint64_t rf_map_right_digest(const struct rf_map *map, const char *name);
-/* The next map (as in map.h), in which the name has this text; an empty one removes it. */
+/* The text of this name, borrowed; empty: there is none. */
+struct rf_slice rf_map_right_text(const struct rf_map *map, const char *name);
+/* The number in RF_RIGHTS_RESTORES; 0 without that entry. */
+uint64_t rf_map_restores(const struct rf_map *map);
+/* The next map (as in map.h), in which the name has this text; an empty one removes it. An active role or token replaces the inactive one
+ * of its name. Granting RF_RIGHTS_RESTORES makes all roles and tokens inactive. */
 const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice text);
 
 /* ---- Parts of the functions of map.h that are about rights. */

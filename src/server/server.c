@@ -71,6 +71,7 @@ static bool load_config(struct rf_server *server, const char *path, bool *ret_un
     (void)rf_tokens_load(config, &server->catalog.rights.file, &problems).rc;
     server->catalog.fixed_changed = rf_fixed_compare(config, &server->catalog.fixed, &problems);
     rf_server_restored_load(&server->restored, config, server->hash_secret, &problems);
+    rf_restored_rights_load(&server->restored_rights, config, &problems);
     rf_tables_settle_files(&server->catalog);
     if (!rf_rights_join(&server->catalog)) {
         rf_problem(&problems, "out of memory");

@@ -193,7 +193,7 @@ def test_a_definition_must_fit_the_rows(site, node, tmp_path):
 
 
 def test_roles_and_tokens(site, node, tmp_path):
-    """The right `backup` is enough for create, and for nothing else. Only a whole restore brings rights back."""
+    """The right `backup` is enough for create, and for nothing else. No restore brings revoked tokens back."""
     make_table(node, "t")
     assert "reads everything" in site.ask(node, "role", "set", "saver", "t", "--allow", "backup", code=1)
     tokens = {}
@@ -217,7 +217,7 @@ def test_roles_and_tokens(site, node, tmp_path):
     run("restore", "--from", repository, "--table", "t", "--as", "copy", cluster=site)
     assert status("shop") == 401
     done = run("restore", "--from", repository, "-o", "json", cluster=site)
-    assert "shop" in json.loads(done.stdout)["tokens"] and status("shop") == 404
+    assert "shop" not in json.loads(done.stdout)["tokens"] and status("shop") == 401
     assert "the token saver is not restored" in done.stderr and status("saver") == 401
 
 
@@ -303,7 +303,8 @@ def test_a_kept_repository(site, node, tmp_path, kept, kind):
     assert [one["name"] for one in backup("ls", *place)["unfinished"]] == ["third"]
     assert [one["name"] for one in backup("verify", *place)["backups"]] == list(expected)
     for name, tables in expected.items():
-        assert "stored-app" in backup("restore", *place, "--name", name, "--replace", cluster=site)["tokens"]
+        assert "stored-app" in backup("restore", *place, "--name", name, "--replace", cluster=site)["inactive_tokens"]
         assert {table: listed(node, table) for table in tables} == tables
+    site.ask(node, "token", "activate", "stored-app")
     site.ask(node, "token", "revoke", "stored-app")  # each archive has another one of this name
     assert backup("prune", *place, "--keep", "0s")["removed"] == ["first"] and backup("verify", *place)["problems"] == []

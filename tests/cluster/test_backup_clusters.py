@@ -132,9 +132,19 @@ class Relay(socketserver.ThreadingUnixStreamServer):
 def site():
     with Cluster() as one:
         fill(one.nodes[0])
+        yield one
+
+
+@pytest.fixture(scope="module")
+def foreign(tmp_path_factory):
+    """The repository and the rows of another cluster. Only its backups bring a role and a token."""
+    repository = tmp_path_factory.mktemp("foreign")
+    with Cluster() as one:
+        fill(one.nodes[0])
         one.ask(one.nodes[0], "role", "set", "shop", "carts", "--allow", "read")
         one.ask(one.nodes[0], "token", "create", "shop", "--role", "shop")
-        yield one
+        run("create", "--to", repository, cluster=one)
+        return repository, all_rows(one.nodes[0])
 
 
 @pytest.fixture
@@ -151,7 +161,7 @@ def crash(site):
 ROWS = r"\w+ /admin/v1/tables/\w+/rows"
 CREATE_STAGES = [("GET /admin/v1/inventory", 1), (ROWS, 1), (ROWS, 40), ("GET /admin/v1/inventory", 2)]
 RESTORE_STAGES = [("POST .*/check restoring", 1), ("DELETE .*", 2), ("PUT .* restoring", 1), (ROWS, 1), (ROWS, 20), ("PUT .* restoring", 1),
-                  ("PUT .*/roles/shop", 1), ("PUT .*/tokens/shop", 1), (r"PUT .*/tables/\w+", 1)]
+                  ("PUT .*/roles/shop/inactive", 1), ("PUT .*/tokens/shop/inactive", 1), (r"PUT .*/tables/\w+", 1)]
 
 
 @pytest.mark.slow
@@ -231,36 +241,27 @@ def test_a_table_is_dropped_during_create(site, relay, tmp_path):
     site.ask(node, "table", "drop", "brief")
 
 
-def forget_rights(site):
-    site.ask(site.nodes[0], "token", "revoke", "shop")
-    site.ask(site.nodes[0], "role", "rm", "shop")
-
-
 @pytest.mark.scenario
-def test_restore_is_killed_at_each_stage(site, relay, tmp_path):
-    """Each run goes on from the one before. A table is either closed or whole."""
-    node = site.nodes[0]
-    rows = all_rows(node)
-    run("create", "--to", tmp_path, cluster=site)
-    forget_rights(site)
+def test_restore_is_killed_at_each_stage(site, relay, foreign):
+    """Each run goes on from the one before. A table is closed, or has all its former or all its restored rows."""
+    node, (repository, rows) = site.nodes[0], foreign
+    before = all_rows(node)
     for stage, count in RESTORE_STAGES:
-        relay.run("restore", "--from", tmp_path, "--replace", stage=stage, count=count)
+        relay.run("restore", "--from", repository, "--replace", stage=stage, count=count)
         for table in TABLES:
             status = node.request("GET", f"/api/v1/tables/{table}/items").status_code
-            assert status in (404, 503) or stored_rows(node, table) == rows[table], (stage, table)
-    seen = relay.run("restore", "--from", tmp_path, stage=".*", harm=lambda: None)
+            assert status in (404, 503) or stored_rows(node, table) in (before[table], rows[table]), (stage, table)
+    seen = relay.run("restore", "--from", repository, stage=".*", harm=lambda: None)
     assert all_rows(node) == rows and "shop" in site.ask(node, "token", "ls") and not any(request.endswith("/rows") for request in seen)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stages", [RESTORE_STAGES[3:4], pytest.param(RESTORE_STAGES, marks=pytest.mark.large)], ids=["one", "each"])
-def test_a_node_is_killed_during_a_restore(site, relay, tmp_path, stages):
+def test_a_node_is_killed_during_a_restore(site, relay, foreign, stages):
     """It has every row afterwards."""
-    rows = all_rows(site.nodes[0])
-    run("create", "--to", tmp_path, cluster=site)
+    repository, rows = foreign
     for stage, count in stages:
-        forget_rights(site)
-        relay.run("restore", "--from", tmp_path, "--replace", stage=stage, count=count, harm=lambda: crash(site))
+        relay.run("restore", "--from", repository, "--replace", stage=stage, count=count, harm=lambda: crash(site))
         site.nodes[0].sees("n1", "n2", "n3")
         assert all_rows(site.nodes[0]) == rows
         assert all(site.nodes[2].value(f"key-{i}", r=3) is not None for i in range(0, 300, 10))
@@ -276,18 +277,15 @@ def test_a_table_is_dropped_during_its_restore(site, relay, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_table_that_was_made_again_does_not_count_as_restored(site, relay, tmp_path):
+def test_a_table_that_was_made_again_does_not_count_as_restored(site, relay, foreign):
     """The restore had filled all tables, and ended before it opened them. Items that come while it checks are not dropped either."""
-    node = site.nodes[0]
-    rows = all_rows(node)
-    run("create", "--to", tmp_path, cluster=site)
-    forget_rights(site)
-    relay.run("restore", "--from", tmp_path, "--replace", stage="PUT .*/roles/shop")
+    node, (repository, rows) = site.nodes[0], foreign
+    relay.run("restore", "--from", repository, "--replace", stage="PUT .*/roles/shop/inactive")
     site.ask(node, "table", "drop", "counts")
     make_table(node, "counts", COUNTERS)
     relay.after = lambda request: request.endswith("/counts/items") and write(node, "counts", {"early": b"1"})
-    assert "has got items meanwhile" in refusal("restore", "--from", tmp_path, "--url", relay.url)
-    run("restore", "--from", tmp_path, "--replace", cluster=site)
+    assert "has got items meanwhile" in refusal("restore", "--from", repository, "--url", relay.url)
+    run("restore", "--from", repository, "--replace", cluster=site)
     assert all_rows(node) == rows
 
 

@@ -230,7 +230,8 @@ def trust(node, *authorities):
 def test_clients_of_a_removed_ca(node, tmp_path):
     """Their open connections, resumed sessions, long polls and event streams end. Both CAs have the same name, and the other one's clients go on."""
     removed, kept = Authority(make_ca(tmp_path / "removed")), Authority(make_ca(tmp_path / "kept"))
-    certs = removed.issue(ROLE, tmp_path / "a"), removed.below(tmp_path / "middle").issue(ROLE, tmp_path / "b"), make_cert(node.cluster.dir, ROLE, tmp_path / "c")
+    certs = removed.issue(ROLE, tmp_path / "a"), removed.below(tmp_path / "middle").issue(ROLE, tmp_path / "b")
+    certs += (make_cert(node.cluster.dir, ROLE, tmp_path / "c"),)
     trust(node, removed)
     reload(node)
     sessions = [Session(node, cert, version) for cert in certs for version in VERSIONS]

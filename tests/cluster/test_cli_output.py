@@ -36,7 +36,8 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         profile save p; profile ls; profile show; profile use p; config check c/n1/ringfort.yaml; config explain limits; config defaults; config show
         config reload; table apply t.yaml; table apply t.yaml; table diff t.yaml; table diff t2.yaml; table ls; table show t; put k v --table t
         import --table t; get k --table t; ls --table t; watch k --table t --limit 1; export --table t; table stats t; role set r t --allow read; role ls
-        token create a --role r; token ls; token revoke a; role rm r; status; health; hints; ring; ring locate k; ring plan; log level info; clock accept
+        token create a --role r; token ls; token revoke a; role rm r; token activate --all
+        status; health; hints; ring; ring locate k; ring plan; log level info; clock accept
         flush; compaction start; compaction ls; repair pause; repair resume; repair start; repair status; repair history; snapshot create t --name s
         snapshot ls; storage verify {data}/snapshots/s; storage restore {data}/snapshots/s --data-dir restored; storage dump restored/identity; snapshot rm s
         backup create --to b; backup ls --from b; backup verify --from b; backup restore --from b --table t --as u; backup prune --from b --keep 1d
@@ -47,6 +48,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         dev cut main; dev heal"""
     bad = """changes --table none; dev cut none; cluster remove --region none
         init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
+        role activate none
         plugin check none.so; plugin enable none; compaction cancel 99; cluster join n9; cluster remove n9; cluster replace n9; cluster commit
         backup create; backup ls --from none; backup verify --from b --name none; backup restore --from b --table u; backup prune --from b
         cluster recover n9; snapshot rm a/b; dev up; dev; dev replace n9; dev down --dir none; drain --url https://127.0.0.1:1; events --url https://127.0.0.1:1"""

@@ -76,6 +76,11 @@ def the_other_calls(probe):
     ask(f"POST {ITEM}?w=1", {"key": "weak", "value": ""})
     for path in (f"{ITEM}?key=count", "/api/v1/tables/default/items/count?return=none"):
         ask(f"PATCH {path}", [{"op": "incr", "path": ""}])
+    ask(f"PUT {ADMIN}/roles/restored/inactive", {"tables": ["carts"], "allow": ["read"]})
+    ask(f"PUT {ADMIN}/tokens/restored/inactive", {"role": "restored", "sha256": "ef" * 32})
+    for kind in ("roles", "tokens"):
+        ask(f"GET {ADMIN}/{kind}")
+        ask(f"POST {ADMIN}/{kind}/restored/activate")
     ask(f"POST {ADMIN}/plugins/enable?plugin=conflict-lww")
     for kind, body in (("compactions", None), ("repairs", {})):
         job = ask(f"POST {ADMIN}/{kind}", body).json()["id"]

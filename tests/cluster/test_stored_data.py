@@ -182,6 +182,12 @@ def test_snapshots(release):
         cluster.start_all()
         assert_items(cluster.nodes[0], cluster.expected["in_snapshots"])
         assert answered(lambda: cluster.nodes[0].get("r1-5", consistency="strong")).status_code == 404
+        if token := cluster.expected["token"]:
+            def status():
+                return cluster.nodes[0].request("GET", "/api/v1/item", params={"key": "large"}, headers={"Authorization": f"Bearer {token}"}).status_code
+            assert status() == 401
+            cluster.ask(cluster.nodes[0], "token", "activate", "kept")
+            assert status() == 200
 
 
 @pytest.mark.parametrize("release", MARKED)

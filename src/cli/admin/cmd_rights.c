@@ -205,24 +205,34 @@ static void join(json_t *list, char ret_text[256])
     }
 }
 
-static int run_role_ls(struct rf_cli *cli)
+static void print_roles(json_t *roles)
 {
-    json_t *root = NULL, *role = NULL;
+    json_t *role = NULL;
     size_t  i = 0;
     char    tables[256], prefixes[256], allow[256], rate[24];
+    json_array_foreach (roles, i, role) {
+        join(json_object_get(role, "tables"), tables);
+        join(json_object_get(role, "prefixes"), prefixes);
+        join(json_object_get(role, "allow"), allow);
+        json_int_t limit = rf_cli_integer(role, "requests_per_second");
+        snprintf(rate, sizeof(rate), "%lld", (long long)limit);
+        printf(ROW, rf_cli_text_or_empty(role, "name"), allow, limit == 0 ? "-" : rate, tables,
+               prefixes);
+    }
+}
+
+static int run_role_ls(struct rf_cli *cli)
+{
+    json_t *root = NULL;
     int     code = ask(cli, "GET", ROLES, NULL, rf_slice(NULL, 0), &root);
     if (code == RF_EXIT_OK && !cli->json) {
         printf(ROW, "ROLE", "MAY", "PER SECOND", "TABLES", "PREFIXES OF KEYS");
         printf(ROW, "admin", "everything", "-", "*", "-");
         printf(ROW, "monitor", "status, metrics", "-", "-", "-");
-        json_array_foreach (json_object_get(root, "roles"), i, role) {
-            join(json_object_get(role, "tables"), tables);
-            join(json_object_get(role, "prefixes"), prefixes);
-            join(json_object_get(role, "allow"), allow);
-            json_int_t limit = rf_cli_integer(role, "requests_per_second");
-            snprintf(rate, sizeof(rate), "%lld", (long long)limit);
-            printf(ROW, rf_cli_text_or_empty(role, "name"), allow, limit == 0 ? "-" : rate, tables,
-                   prefixes);
+        print_roles(json_object_get(root, "roles"));
+        if (json_array_size(json_object_get(root, "inactive")) != 0) {
+            printf("\nRestored, and inactive until `ringfort role activate`:\n");
+            print_roles(json_object_get(root, "inactive"));
         }
     }
     json_decref(root);
@@ -286,20 +296,29 @@ RF_COMMAND(token_revoke, .name = "token revoke", .words = {"NAME", 1, 1}, .asks 
            .run = run_token_revoke, .help = "end a token, on all nodes",
            .example = "token revoke shop-1");
 
+/* @param origin what the last column says of a token that is not in the tokens file */
+static void print_tokens(json_t *tokens, const char *origin)
+{
+    json_t *token = NULL;
+    size_t  i = 0;
+    json_array_foreach (tokens, i, token) {
+        const char *expires = rf_cli_text_or_empty(token, "expires");
+        bool        file = rf_cli_is(token, "source", "file");
+        printf("%-24s %-20s %-22s %s\n", rf_cli_text_or_empty(token, "id"),
+               rf_cli_text_or_empty(token, "role"), expires[0] == 0 ? "never" : expires,
+               file ? "tokens file of the node" : origin);
+    }
+}
+
 static int run_token_ls(struct rf_cli *cli)
 {
-    json_t *root = NULL, *token = NULL;
-    size_t  i = 0;
+    json_t *root = NULL;
     int     code = ask(cli, "GET", TOKENS, NULL, rf_slice(NULL, 0), &root);
     if (code == RF_EXIT_OK && !cli->json) {
         printf("%-24s %-20s %-22s %s\n", "TOKEN", "ROLE", "EXPIRES", "DEFINED BY");
-        json_array_foreach (json_object_get(root, "tokens"), i, token) {
-            const char *expires = rf_cli_text_or_empty(token, "expires");
-            bool        file = rf_cli_is(token, "source", "file");
-            printf("%-24s %-20s %-22s %s\n", rf_cli_text_or_empty(token, "id"),
-                   rf_cli_text_or_empty(token, "role"), expires[0] == 0 ? "never" : expires,
-                   file ? "tokens file of the node" : "ringfort token create");
-        }
+        print_tokens(json_object_get(root, "tokens"), "ringfort token create");
+        print_tokens(json_object_get(root, "inactive"),
+                     "a restore; inactive until `ringfort token activate`");
     }
     json_decref(root);
     return code;

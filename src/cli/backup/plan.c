@@ -30,8 +30,7 @@ static void find_interrupted(const struct rf_backup_options *options, const json
             strcmp(rf_cli_text(table, "name"), name_in_cluster(options, options->table)) == 0;
         if (meant && json_is_true(json_object_get(table, "restoring")) &&
             rf_definition_parse(rf_cli_text(table, "definition"), &definition, &ignored) &&
-            (strncmp(definition.config.restoring.source, "all.", 4) == 0) ==
-                (options->table == NULL)) {
+            rf_restoring_is_of_all(&definition.config.restoring) == (options->table == NULL)) {
             memcpy(ret_name, definition.config.restoring.backup, 64);
         }
         rf_definition_fini(&definition);

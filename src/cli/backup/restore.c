@@ -143,9 +143,14 @@ static void print(const struct rf_backup_options *options, json_t *report, bool 
     print_names(
         "still to be filled: ", json_object_get(report, "unfilled"),
         "\nThese nodes were away. They copy the tables by themselves, and answer no reads of them until then.\n");
-    print_names("roles: ", json_object_get(report, "roles"), "\n");
-    print_names("tokens: ", json_object_get(report, "tokens"),
-                "\nThese tokens work. Revoke those that were revoked after the backup.\n");
+    json_t *roles = json_object_get(report, "inactive_roles");
+    json_t *tokens = json_object_get(report, "inactive_tokens");
+    print_names("inactive roles: ", roles, "\n");
+    print_names("inactive tokens: ", tokens, "\n");
+    if (json_array_size(roles) + json_array_size(tokens) != 0) {
+        printf(
+            "They give no access yet, because some may have been revoked after the backup. Activate some or all:\n" RF_ACTIVATE_COMMANDS);
+    }
 }
 
 static json_t *describe(const struct rf_restore_plan *plan)
@@ -185,6 +190,7 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
     json_t                         *backup = json_object_get(report, "backup");
     uint64_t                        expired = 0;
     bool                            complete = true;
+    bool is_own = rf_same_member(plan->manifest, plan->inventory, "cluster_id");
     rf_notice("restoring from the backup %s of the cluster %s, which ended at %s",
               rf_cli_text(backup, "name"), rf_cli_text(backup, "cluster"),
               rf_cli_text(backup, "ended"));
@@ -192,9 +198,10 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
         rf_notice("it is degraded: writes may be missing, and deleted items may return");
     }
     hold_backup(worker, plan, true);
-    bool good = (plan->opening || fill(worker, plan, &expired, &complete)) &&
-                (!complete || !plan->whole || rf_rights_restore(worker, plan->catalog, report)) &&
-                (!complete || for_each_target(worker, plan, rf_target_open));
+    bool good =
+        (plan->opening || fill(worker, plan, &expired, &complete)) &&
+        (!complete || !plan->whole || rf_rights_restore(worker, plan->catalog, is_own, report)) &&
+        (!complete || for_each_target(worker, plan, rf_target_open));
     if (good && complete) {
         hold_backup(worker, plan, false);
         await_fills(worker, plan, report);

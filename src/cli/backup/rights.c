@@ -38,58 +38,70 @@ static json_t *find_same(const json_t *list, const json_t *right, const char *me
     return NULL;
 }
 
-/* RF_OK; RF_INVALID_VALUE after a notice: the cluster refuses it, which must not keep the tables closed; RF_IO_ERROR.
- * @param insists a conflict is a failure, which may end with another try */
-static enum rf_rc put(struct rf_worker *worker, const char *kind, const char *name, json_t *right,
-                      bool insists)
+/* One attempt to restore all roles and tokens. */
+struct attempt {
+    struct rf_worker *worker;
+    const json_t     *catalog, *inventory;
+    json_t           *report;
+    bool              is_own;  /* the backup is of this cluster, which knows what it has revoked */
+    bool              insists; /* a conflict is a failure, which may end with another attempt */
+};
+
+static void report_name(const struct attempt *attempt, const char *list, const char *name)
 {
-    struct rf_buf path = {0};
-    json_t       *content = content_of(right);
-    char         *body = json_dumps(content, JSON_COMPACT);
+    json_array_append_new(json_object_get(attempt->report, list), json_string(name));
+}
+
+/* Adds an inactive role or token. A refusal only gets a notice, because it must not keep the tables closed. */
+static bool put(const struct attempt *attempt, const char *kind, const char *name, json_t *right)
+{
+    struct rf_worker *worker = attempt->worker;
+    struct rf_buf     path = {0};
+    json_t           *content = content_of(right);
+    char             *body = json_dumps(content, JSON_COMPACT);
+    char              list[32];
     rf_buf_printf(&path, "/admin/v1/%ss/", kind);
     rf_http_encode(&path, rf_slice_str(name));
-    rf_buf_append(&path, "", 1);
+    rf_buf_append(&path, "/inactive", sizeof("/inactive"));
     bool good =
         body == NULL || path.failed
             ? RF_FAIL_NO_MEMORY(&worker->error)
             : rf_ask(worker, (struct rf_node_request){.call = {"PUT", (const char *)path.data,
                                                                .body = rf_slice_str(body)}});
-    bool refused = !good && (worker->client.result.status == 422 ||
-                             (worker->client.result.status == 409 && !insists));
+    uint32_t status = worker->client.result.status;
+    bool     refused =
+        !good && (status == 404 || status == 422 || (status == 409 && !attempt->insists));
     if (refused) {
-        rf_notice("the %s %s is not restored: %s", kind, name, worker->error.text);
+        rf_notice("the %s %s is not restored: %s", kind, name,
+                  status == 404 ? "that needs nodes of release 0.5.0 or later"
+                                : worker->error.text);
     } else if (!good) {
         rf_err_wrap(&worker->error, "%s %s", kind, name);
+    } else {
+        snprintf(list, sizeof(list), "inactive_%ss", kind);
+        report_name(attempt, list, name);
     }
     free(body);
     json_decref(content);
     rf_buf_fini(&path);
-    return good ? RF_OK : refused ? RF_INVALID_VALUE : RF_IO_ERROR;
+    return good || refused;
 }
 
 /* A token of the cluster needs a role of the cluster, so an equal one that is only in a tokens file is not enough. */
-static bool restore_roles(struct rf_worker *worker, const json_t *saved, const json_t *present,
-                          json_t *restored, bool insists)
+static bool restore_role(const struct attempt *attempt, json_t *role)
 {
-    for (size_t i = 0; i < json_array_size(saved); i++) {
-        json_t     *role = json_array_get(saved, i);
-        json_t     *same = find_same(present, role, "name");
-        const char *name = rf_cli_text(role, "name");
-        if (same != NULL && !are_equal(same, role)) {
-            rf_notice("the cluster has another role %s, which stays as it is", name);
-            continue;
-        }
-        bool       lacks = same == NULL || (!rf_same_member(same, role, "source") &&
-                                      strcmp(rf_cli_text(same, "source"), "file") == 0);
-        enum rf_rc rc = lacks ? put(worker, "role", name, role, insists) : RF_OK;
-        if (rc == RF_IO_ERROR) {
-            return false;
-        }
-        if (rc == RF_OK) {
-            json_array_append_new(restored, json_string(name));
-        }
+    json_t     *same = find_same(json_object_get(attempt->inventory, "roles"), role, "name");
+    const char *name = rf_cli_text(role, "name");
+    if (same != NULL && !are_equal(same, role)) {
+        rf_notice("the cluster has another role %s, which stays as it is", name);
+        return true;
     }
-    return true;
+    if (same != NULL &&
+        (rf_same_member(same, role, "source") || !rf_cli_is(same, "source", "file"))) {
+        report_name(attempt, "roles", name);
+        return true;
+    }
+    return attempt->is_own || put(attempt, "role", name, role);
 }
 
 /* Why the token is left out; NULL: it is not. With another role of the same name it would have other rights than it had. */
@@ -113,41 +125,45 @@ static const char *obstacle(json_t *token, const json_t *catalog, const json_t *
                : NULL;
 }
 
-static bool restore_tokens(struct rf_worker *worker, const json_t *catalog, const json_t *inventory,
-                           json_t *restored, bool insists)
+static bool restore_token(const struct attempt *attempt, json_t *token)
 {
-    json_t *saved = json_object_get(catalog, "tokens");
-    for (size_t i = 0; i < json_array_size(saved); i++) {
-        json_t     *token = json_array_get(saved, i);
-        const char *id = rf_cli_text(token, "id");
-        bool lacks = find_same(json_object_get(inventory, "tokens"), token, "sha256") == NULL;
-        const char *why = lacks ? obstacle(token, catalog, inventory) : NULL;
-        if (why != NULL) {
-            rf_notice("the token %s is not restored: %s", id, why);
-            continue;
-        }
-        enum rf_rc rc = lacks ? put(worker, "token", id, token, insists) : RF_OK;
-        if (rc == RF_IO_ERROR) {
-            return false;
-        }
-        if (rc == RF_OK) {
-            json_array_append_new(restored, json_string(id));
-        }
+    const char *id = rf_cli_text(token, "id");
+    if (find_same(json_object_get(attempt->inventory, "tokens"), token, "sha256") != NULL) {
+        report_name(attempt, "tokens", id);
+        return true;
     }
-    return true;
+    const char *why = attempt->is_own ? "this cluster has revoked it since the backup"
+                                      : obstacle(token, attempt->catalog, attempt->inventory);
+    if (why != NULL) {
+        rf_notice("the token %s is not restored: %s", id, why);
+    }
+    return why != NULL || put(attempt, "token", id, token);
 }
 
-bool rf_rights_restore(struct rf_worker *worker, const json_t *catalog, json_t *report)
+static bool restore_all(const struct attempt *attempt)
+{
+    static const char *const lists[] = {"roles", "tokens", "inactive_roles", "inactive_tokens"};
+    const json_t            *roles = json_object_get(attempt->catalog, "roles");
+    const json_t            *tokens = json_object_get(attempt->catalog, "tokens");
+    bool                     good = true;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        json_object_set_new(attempt->report, lists[i], json_array());
+    }
+    for (size_t i = 0; good && i < json_array_size(roles); i++) {
+        good = restore_role(attempt, json_array_get(roles, i));
+    }
+    for (size_t i = 0; good && i < json_array_size(tokens); i++) {
+        good = restore_token(attempt, json_array_get(tokens, i));
+    }
+    return good;
+}
+
+bool rf_rights_restore(struct rf_worker *worker, const json_t *catalog, bool is_own, json_t *report)
 {
     for (uint32_t tries = 1;; tries++) {
-        json_t *inventory = rf_ask_inventory(worker);
-        json_t *roles = json_array(), *tokens = json_array();
-        bool    good = inventory != NULL &&
-                    restore_roles(worker, json_object_get(catalog, "roles"),
-                                  json_object_get(inventory, "roles"), roles, tries < TRIES) &&
-                    restore_tokens(worker, catalog, inventory, tokens, tries < TRIES);
-        json_object_set_new(report, "roles", roles);
-        json_object_set_new(report, "tokens", tokens);
+        json_t        *inventory = rf_ask_inventory(worker);
+        struct attempt attempt = {worker, catalog, inventory, report, is_own, tries < TRIES};
+        bool           good = inventory != NULL && restore_all(&attempt);
         json_decref(inventory);
         if (good || worker->client.result.status != 409 || tries == TRIES ||
             !rf_pool_sleep(worker, rf_rng_below(&worker->rng, 1000000))) {

@@ -45,9 +45,4 @@ bool rf_target_begin(struct rf_worker *worker, struct rf_target *target);
 bool rf_target_save(struct rf_worker *worker, struct rf_target *target);
 bool rf_target_open(struct rf_worker *worker, struct rf_target *target);
 
-static inline bool rf_restoring_is_complete(const struct rf_restoring *restoring)
-{
-    return rf_restoring_done(restoring) == (uint64_t)restoring->units;
-}
-
 #endif

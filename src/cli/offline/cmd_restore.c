@@ -1,13 +1,17 @@
 /* The command storage restore. The storage copies the files; what needs the cluster's map is decided here. */
 #include <stdio.h>
 
+#include "cli/backup/rights.h"
 #include "cli/command/command.h"
 #include "cli/command/json.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
 #include "format/restored.h"
+#include "io/fs_posix.h"
+#include "ring/map_rights.h"
 #include "ring/map_tables.h"
+#include "storage/file/whole_file.h"
 #include "storage/restore.h"
 
 static struct {
@@ -29,6 +33,7 @@ struct maps {
     const char   *newest_dir;
     struct rf_buf tables; /* rf_restored_put_table */
     struct rf_buf definitions;
+    bool          is_alone; /* the node was the only member */
 };
 
 static void print_damage(void *argument, const struct rf_finding *finding)
@@ -87,14 +92,31 @@ static struct rf_result plan_restore(void *argument, const struct rf_restore_sou
     if (maps->newest.n_tables != 0) {
         rf_map_tables_write(&maps->definitions, &maps->newest);
     }
-    bool alone = maps->newest.n == 1 && maps->newest.members[0].node == sources[0].manifest.node;
+    maps->is_alone =
+        maps->newest.n == 1 && maps->newest.members[0].node == sources[0].manifest.node;
     *ret_plan = (struct rf_restore_plan){.tables = rf_buf_slice(&maps->tables),
                                          .definitions = rf_buf_slice(&maps->definitions),
-                                         .gathers = maps->newest.n != 0 && !alone};
+                                         .gathers = maps->newest.n != 0 && !maps->is_alone};
     return rf_result(maps->tables.failed || maps->definitions.failed ? RF_NO_MEMORY : RF_OK);
 }
 
-static int print_restored(const struct rf_cli *cli, const struct rf_restored *restored)
+/* No node knows what was revoked after the snapshots, so this tells the node to deactivate their roles and tokens. */
+static struct rf_result deactivate_rights(const struct rf_map *map, char ret_why[RF_RESTORE_WHY])
+{
+    char text[64];
+    snprintf(text, sizeof(text), RF_RESTORED_RIGHTS_HEAD "%llu\n",
+             (unsigned long long)rf_map_restores(map));
+    struct rf_result result = rf_whole_file_write(rf_fs_posix(), options.data_dir,
+                                                  RF_RESTORED_RIGHTS_FILE, rf_slice_str(text));
+    if (!rf_ok(result)) {
+        snprintf(ret_why, RF_RESTORE_WHY, "%.180s: %s; delete the directory, and restore again",
+                 options.data_dir, rf_rc_text(result.rc));
+    }
+    return result;
+}
+
+static int print_restored(const struct rf_cli *cli, const struct rf_restored *restored,
+                          bool deactivates)
 {
     if (cli->json) {
         return rf_cli_print_json(
@@ -112,6 +134,11 @@ static int print_restored(const struct rf_cli *cli, const struct rf_restored *re
            options.whole_cluster
                ? "it answers from what the snapshots hold; restore every other node, too"
                : "it takes writes, copies what it missed from the other nodes, and then answers");
+    if (deactivates) {
+        printf(
+            "The roles and tokens in the snapshots are inactive, because some may have been revoked since.\n"
+            "When the cluster runs, review them with `ringfort token ls` and `ringfort role ls`, and activate some or all:\n" RF_ACTIVATE_COMMANDS);
+    }
     return RF_EXIT_OK;
 }
 
@@ -134,6 +161,10 @@ static int run_storage_restore(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     struct rf_result result = rf_restore_run(&restore, &restored);
+    bool             deactivates = options.whole_cluster || maps.is_alone;
+    if (rf_ok(result) && deactivates) {
+        result = deactivate_rights(&maps.newest, restored.why);
+    }
     rf_map_fini(&maps.newest);
     rf_buf_fini(&maps.tables);
     rf_buf_fini(&maps.definitions);
@@ -141,7 +172,7 @@ static int run_storage_restore(struct rf_cli *cli)
         rf_notice("%s", restored.why[0] == 0 ? rf_rc_text(result.rc) : restored.why);
         return result.rc == RF_NOT_FOUND ? RF_EXIT_NOT_FOUND : RF_EXIT_FAILED;
     }
-    return print_restored(cli, &restored);
+    return print_restored(cli, &restored, deactivates);
 }
 
 RF_COMMAND(storage_restore, .name = "storage restore", .words = {"DIR...", 1, 65536},

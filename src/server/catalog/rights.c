@@ -2,10 +2,12 @@
 
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "http/json.h"
 #include "io/clock.h"
 #include "ring/features.h"
 #include "ring/map_rights.h"
@@ -32,7 +34,8 @@ static void set_rates(const struct rf_rights *rights, struct rf_auth *auth)
     }
 }
 
-bool rf_rights_join(struct rf_catalog *catalog)
+/* @param inactive borrowed; may be NULL */
+static bool join(struct rf_catalog *catalog, struct rf_blob *inactive)
 {
     struct rf_rights *rights = &catalog->rights;
     struct rf_auth   *auth = rf_auth_new(catalog->config->auth.none);
@@ -40,6 +43,7 @@ bool rf_rights_join(struct rf_catalog *catalog)
         return false;
     }
     auth->tokens = rights->cluster;
+    auth->inactive = inactive == NULL ? NULL : rf_blob_take(inactive);
     if (!rf_tokens_add(&auth->tokens, &rights->file)) {
         rf_log(
             RF_LOG_ERROR, "too_many_tokens",
@@ -53,6 +57,11 @@ bool rf_rights_join(struct rf_catalog *catalog)
     rf_auth_drop(rights->auth);
     rights->auth = auth;
     return true;
+}
+
+bool rf_rights_join(struct rf_catalog *catalog)
+{
+    return join(catalog, catalog->rights.auth == NULL ? NULL : catalog->rights.auth->inactive);
 }
 
 /* ---- Texts -------------------------------------------------------------------------------- */
@@ -196,20 +205,20 @@ static enum rf_rc check_token(const struct rf_map *map, const char *id, bool kno
     return RF_OK;
 }
 
-enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
-                           const struct rf_map_entry *right, char ret_why[320])
+/* @param text empty: it is removed */
+static enum rf_rc check_active(const struct rf_map *map, const struct rf_tokens *file,
+                               const char *name, struct rf_slice text, char ret_why[320])
 {
-    const char *name = right->name;
     const char *role = name_of(name, RF_RIGHTS_ROLE);
     const char *id = name_of(name, RF_RIGHTS_TOKEN);
-    bool        removed = right->definition.size == 0;
+    bool        removed = text.size == 0;
     bool        known = rf_map_right_digest(map, name) != 0;
     rf_assert((role == NULL) != (id == NULL));
     if (role != NULL) {
         return check_role(map, role, known, removed, ret_why);
     }
     if (!removed) {
-        return check_token(map, id, known, right->definition, ret_why);
+        return check_token(map, id, known, text, ret_why);
     }
     if (!known) {
         bool own = in_file(file, id);
@@ -222,9 +231,31 @@ enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *fil
     return RF_OK;
 }
 
+enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
+                           const struct rf_map_entry *right, char ret_why[320])
+{
+    const char *active = name_of(right->name, RF_RIGHT_INACTIVE);
+    if (active == NULL) {
+        return strcmp(right->name, RF_RIGHTS_RESTORES) == 0
+                   ? RF_OK
+                   : check_active(map, file, right->name, right->definition, ret_why);
+    }
+    if (!rf_slice_is(right->definition, RF_RIGHT_ACTIVATE)) {
+        return RF_OK; /* an inactive one gives no access, so it is checked at its activation */
+    }
+    struct rf_slice saved = rf_map_right_text(map, right->name);
+    if (saved.size == 0) {
+        snprintf(ret_why, 320, "the cluster has no inactive %.*s '%s'", (int)strcspn(active, "/"),
+                 active, strchr(active, '/') + 1);
+        return RF_NOT_FOUND;
+    }
+    return check_active(map, file, active, saved, ret_why);
+}
+
 uint32_t rf_rights_features(const struct rf_map_entry *right)
 {
-    const char    *name = name_of(right->name, RF_RIGHTS_ROLE);
+    const char    *active = name_of(right->name, RF_RIGHT_INACTIVE);
+    const char    *name = name_of(active == NULL ? right->name : active, RF_RIGHTS_ROLE);
     struct rf_role role;
     char           why[256];
     bool           is_role = name != NULL && right->definition.size != 0 &&
@@ -256,13 +287,54 @@ static bool take_map(const struct rf_map *map, struct rf_tokens *ret_tokens)
     return rc != RF_NO_MEMORY;
 }
 
+/* Appends an object with the inactive entries of one kind. */
+static void put_inactive(const struct rf_map *map, const char *kind, const char *member,
+                         struct rf_buf *text)
+{
+    rf_json_open(text, member, "{");
+    for (uint32_t i = 0; i < map->n_rights; i++) {
+        const struct rf_map_right *right = &map->rights[i];
+        const char                *name = name_of(right->name, kind);
+        /* Release 0.4.0 may have added an active twin, which is the one that a revocation must find. */
+        if (name == NULL || rf_map_right_digest(map, right->name + 1) != 0) {
+            continue;
+        }
+        json_t *content = json_loadb((const char *)right->text->data, right->text->size, 0, NULL);
+        json_object_del(content, "sha256");
+        char *dump = json_dumps(content, JSON_COMPACT);
+        if (dump != NULL) {
+            rf_json_name(text, name);
+            rf_buf_append_str(text, dump);
+        }
+        free(dump);
+        json_decref(content);
+    }
+    rf_json_close(text, "}");
+}
+
+/* NULL without memory. */
+static struct rf_blob *describe_inactive(const struct rf_map *map)
+{
+    struct rf_buf text = {0};
+    rf_json_open(&text, NULL, "{");
+    put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_ROLE, "roles", &text);
+    put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN, "tokens", &text);
+    rf_json_close(&text, "}");
+    struct rf_blob *blob = text.failed ? NULL : rf_blob_copy(rf_buf_slice(&text));
+    rf_buf_fini(&text);
+    return blob;
+}
+
 bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map)
 {
     struct rf_tokens *tokens = RF_NEW(struct rf_tokens);
-    bool              taken = tokens != NULL && take_map(map, tokens);
+    struct rf_blob   *inactive = describe_inactive(map);
+    bool              taken = tokens != NULL && inactive != NULL && take_map(map, tokens);
     if (taken) {
         catalog->rights.cluster = *tokens;
     }
     rf_mem_free(tokens);
-    return taken && rf_rights_join(catalog);
+    taken = taken && join(catalog, inactive);
+    rf_blob_drop(inactive);
+    return taken;
 }

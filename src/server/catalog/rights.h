@@ -1,7 +1,7 @@
 /* Who may use the server: tokens and roles of this node's tokens file, and those of the cluster's map, which all nodes have.
  *
  * In the map (ring/map_rights.h) a role has the name "role/NAME", and a token "token/ID". Their texts are JSON, and have the same members
- * as in a tokens file. */
+ * as in a tokens file. Inactive ones have RF_RIGHT_INACTIVE before their names. */
 #ifndef RF_SERVER_CATALOG_RIGHTS_H
 #define RF_SERVER_CATALOG_RIGHTS_H
 
@@ -18,7 +18,8 @@
 /* Joins both sources in catalog->rights.auth. A role of the cluster goes before one of the file with the same name. False without
  * memory: nothing has changed. Thread: control's, or before there are threads. */
 bool rf_rights_join(struct rf_catalog *catalog);
-/* Takes the roles and tokens of a map, and joins them with the file's. False without memory. Thread: control's. */
+/* Takes the roles and tokens of a map, and joins them with the file's. The inactive ones become `inactive` of struct rf_auth, as
+ * {"roles": {NAME: ROLE}, "tokens": {ID: TOKEN}} without hashes. False without memory. Thread: control's. */
 bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map);
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
  * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it.

@@ -231,7 +231,7 @@ void rf_apply_rights(struct rf_control_host *host)
     struct rf_catalog   *catalog = &host->base.server->catalog;
     const struct rf_map *map = rf_control_map(host->control);
     uint64_t             digest = rf_map_rights_digest(map, 0);
-    if (digest != catalog->rights.digest && rf_rights_follow(catalog, map) &&
+    if (digest != catalog->rights.digest && rf_restored_rights_follow(host, map) &&
         send_to_shards(host)) {
         catalog->rights.digest = digest;
     }

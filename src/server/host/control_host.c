@@ -600,6 +600,9 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
         rf_reports_take(host, &event.as.message);
         rf_blob_drop(event.as.message.row.blob);
         return;
+    } else if (rf_restored_rights_hold_admission(host, &event.as.message)) {
+        rf_blob_drop(event.as.message.row.blob);
+        return;
     }
     rf_control_host_event(host, &event);
 }
@@ -699,6 +702,7 @@ static void on_watch(uv_timer_t *timer)
      * have bearer tokens that were revoked since. */
     if (host->view != NULL) {
         rf_apply_rights(host);
+        rf_restored_rights_tick(host);
     }
 }
 

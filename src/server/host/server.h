@@ -12,6 +12,7 @@
 #include "server/host/audit_file.h"
 #include "server/host/thread.h"
 #include "server/host/restored.h"
+#include "server/host/restored_rights.h"
 #include "storage/db.h"
 
 /* ---- Tables ------------------------------------------------------------------------------- */
@@ -113,6 +114,7 @@ struct rf_server {
     _Atomic uint64_t          cluster;      /* id; 0 before admission */
     uint64_t                  hash_secret;
     struct rf_server_restored restored;
+    struct rf_restored_rights restored_rights; /* the control thread's */
 };
 
 /* Starts everything and runs until SIGTERM or SIGINT. Returns the exit code:

@@ -455,6 +455,22 @@ static void refuse_without_majority(struct rf_control_host *host, struct rf_topo
     refuse(ask, RF_QUORUM_UNAVAILABLE, why);
 }
 
+/* A change of a role or token waits until those of restored snapshots are inactive, or it would be deactivated with them. */
+static bool waits_for_restore(struct rf_control_host *host, struct rf_topology_ask *ask)
+{
+    const struct rf_topology_change *change = &ask->changes[ask->n_given];
+    uint64_t                         now_us = rf_clock_now().mono_us;
+    if (change->command != RF_TOPOLOGY_GRANT ||
+        !rf_restored_rights_hold(host, change->entry.name)) {
+        return false;
+    }
+    ask->until_us = ask->until_us == 0 ? now_us + AGREE_WITHIN_US : ask->until_us;
+    if (now_us > ask->until_us) {
+        refuse_without_majority(host, ask);
+    }
+    return true;
+}
+
 /* Goes on with an ask as far as possible. True: it is over. */
 static bool go_on(struct rf_control_host *host, struct rf_topology_ask *ask)
 {
@@ -467,7 +483,8 @@ static bool go_on(struct rf_control_host *host, struct rf_topology_ask *ask)
         refuse_without_majority(host, ask);
     }
     if (ask->rc == RF_OK && ask->ticket == 0 && ask->n_given < ask->n_changes &&
-        !rf_table_change_waits(host, &ask->table, &ask->changes[ask->n_given].entry)) {
+        !rf_table_change_waits(host, &ask->table, &ask->changes[ask->n_given].entry) &&
+        !waits_for_restore(host, ask)) {
         give_next(host, ask);
     }
     bool moves = ask->waits && rf_map_is_moving(rf_control_map(host->control));

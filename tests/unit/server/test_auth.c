@@ -215,6 +215,32 @@ static void losses_are_seen(void **state)
     assert_false(rf_auth_keeps(&before, &auth));
 }
 
+/* A restore deactivates every role and token, and no name ever exists in both forms. */
+static void inactive_rights(void **state)
+{
+    struct rf_map   map = {.epoch = 1};
+    struct rf_slice activate = rf_slice_str(RF_RIGHT_ACTIVATE);
+    (void)state;
+    assert_null(rf_map_grant(&map, "token/a", rf_slice_str("new")));
+    assert_non_null(rf_map_grant(&map, "~token/a", rf_slice_str("saved")));
+    assert_non_null(rf_map_grant(&map, "~token/b", activate));
+    assert_int_equal(2, map.epoch);
+    assert_null(rf_map_grant(&map, "~token/b", rf_slice_str("saved")));
+    assert_null(rf_map_grant(&map, "token/c", rf_slice_str("newer")));
+    map.rights[2].name[strlen("token/")] = 'b'; /* a twin, as release 0.4.0 would add it */
+    assert_null(rf_map_grant(&map, RF_RIGHTS_RESTORES, rf_slice_str("1")));
+    assert_int_equal(1, rf_map_restores(&map));
+    assert_int_equal(3, map.n_rights);
+    assert_int_equal(0,
+                     rf_map_right_digest(&map, "token/a") | rf_map_right_digest(&map, "token/b"));
+    assert_null(rf_map_grant(&map, "~token/b", activate));
+    assert_true(rf_slice_is(rf_map_right_text(&map, "token/b"), "newer"));
+    assert_null(rf_map_grant(&map, "token/a", rf_slice_str("again")));
+    assert_int_equal(0,
+                     rf_map_right_digest(&map, "~token/a") | rf_map_right_digest(&map, "~token/b"));
+    rf_map_fini(&map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +252,7 @@ int main(void)
         cmocka_unit_test_setup(tokens_without_role_can_be_revoked, set_up),
         cmocka_unit_test_setup(roles_are_whole, set_up),
         cmocka_unit_test_setup(losses_are_seen, set_up),
+        cmocka_unit_test(inactive_rights),
     };
     return cmocka_run_group_tests_name("auth", tests, NULL, NULL);
 }

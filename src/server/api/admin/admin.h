@@ -105,11 +105,15 @@ void rf_api_put_key_groups(struct rf_buf *body, const struct rf_key_groups *grou
 void rf_api_role_list(struct rf_exchange *exchange);
 bool rf_api_role_exists(const struct rf_exchange *exchange);
 void rf_api_role_set(struct rf_exchange *exchange);
+void rf_api_role_set_inactive(struct rf_exchange *exchange);
+void rf_api_role_activate(struct rf_exchange *exchange);
 void rf_api_role_remove(struct rf_exchange *exchange);
 void rf_api_token_list(struct rf_exchange *exchange);
 void rf_api_token_create(struct rf_exchange *exchange);
 bool rf_api_token_exists(const struct rf_exchange *exchange);
 void rf_api_token_import(struct rf_exchange *exchange);
+void rf_api_token_import_inactive(struct rf_exchange *exchange);
+void rf_api_token_activate(struct rf_exchange *exchange);
 void rf_api_token_revoke(struct rf_exchange *exchange);
 
 /* snapshots.c */

@@ -2,6 +2,7 @@
 #include <jansson.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/hex.h"
 #include "base/name.h"
@@ -17,6 +18,8 @@
 #include "server/http/audit_lines.h"
 
 #define BODY_MAX 4096u
+#define INACTIVE_ROLE RF_RIGHT_INACTIVE RF_RIGHTS_ROLE
+#define INACTIVE_TOKEN RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN
 
 /* ---- Reading ------------------------------------------------------------------------------ */
 
@@ -89,11 +92,41 @@ void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens, bool
     rf_json_close(body, "]");
 }
 
+/* The inactive "roles" or "tokens" by their names. The caller releases the object; NULL: there are none. */
+static json_t *load_inactive(const struct rf_exchange *exchange, const char *kind)
+{
+    const struct rf_blob *text = exchange->host->live.auth->inactive;
+    json_t *all = text == NULL ? NULL : json_loadb((const char *)text->data, text->size, 0, NULL);
+    json_t *some = json_incref(json_object_get(all, kind));
+    json_decref(all);
+    return some;
+}
+
+/* @param member the one that names a role or token */
+static void put_inactive(struct rf_buf *body, const struct rf_exchange *exchange, const char *kind,
+                         const char *member)
+{
+    json_t     *inactive = load_inactive(exchange, kind), *one = NULL;
+    const char *name = NULL;
+    rf_json_open(body, "inactive", "[");
+    json_object_foreach (inactive, name, one) {
+        json_object_set_new(one, member, json_string(name));
+        json_object_set_new(one, "source", json_string("cluster"));
+        char *text = json_dumps(one, JSON_COMPACT);
+        body->failed = body->failed || text == NULL;
+        rf_json_item(body, text == NULL ? "" : text);
+        free(text);
+    }
+    rf_json_close(body, "]");
+    json_decref(inactive);
+}
+
 void rf_api_role_list(struct rf_exchange *exchange)
 {
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
     rf_api_put_roles(&body, &exchange->host->live.auth->tokens);
+    put_inactive(&body, exchange, "roles", "name");
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }
@@ -103,6 +136,7 @@ void rf_api_token_list(struct rf_exchange *exchange)
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
     rf_api_put_tokens(&body, &exchange->host->live.auth->tokens, false);
+    put_inactive(&body, exchange, "tokens", "id");
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }
@@ -132,21 +166,60 @@ static bool take_name(struct rf_exchange *exchange, char ret_name[RF_NAME_MAX + 
 
 /* Gives the name another text; an empty one removes it. @param members of the answer; taken over */
 static void change(struct rf_exchange *exchange, const char *kind, const char *name,
-                   const struct rf_buf *text, uint16_t status, struct rf_buf *members)
+                   struct rf_slice text, uint16_t status, struct rf_buf *members)
 {
     char full[RF_RIGHT_NAME_MAX + 1];
     snprintf(full, sizeof(full), "%s%s", kind, name);
-    rf_api_change(exchange, RF_TOPOLOGY_GRANT, full, rf_buf_slice(text), status, members);
+    rf_api_change(exchange, RF_TOPOLOGY_GRANT, full, text, status, members);
 }
 
-static void remove_one(struct rf_exchange *exchange, const char *kind, const char *member)
+/* Removes or activates the role or token in the path. @param text "" or RF_RIGHT_ACTIVATE */
+static void change_named(struct rf_exchange *exchange, const char *kind, const char *member,
+                         const char *text)
 {
     char          name[RF_NAME_MAX + 1];
-    struct rf_buf none = {0}, members = {0};
+    struct rf_buf members = {0};
     if (take_name(exchange, name)) {
         rf_json_text(&members, member, name);
-        change(exchange, kind, name, &none, 200, &members);
+        change(exchange, kind, name, rf_slice_str(text), 200, &members);
     }
+}
+
+/* Is the name in the path among the inactive "roles" or "tokens"? */
+static bool is_inactive(const struct rf_exchange *exchange, const char *kind)
+{
+    json_t     *inactive = load_inactive(exchange, kind), *one = NULL;
+    const char *name = NULL;
+    bool        found = false;
+    json_object_foreach (inactive, name, one) {
+        found = found || rf_slice_is(exchange->captured[0], name);
+    }
+    json_decref(inactive);
+    return found;
+}
+
+/* Is a restore of all tables between filling them and opening them? That is when it brings its roles and tokens, which may have been
+ * revoked since the backup, so only inactive ones can be added. If so, the exchange is answered. */
+static bool refuse_during_restore(struct rf_exchange *exchange)
+{
+    const struct rf_catalog      *catalog = &exchange->host->base.server->catalog;
+    const struct rf_server_table *table = NULL;
+    bool                          any = false, all_filled = true;
+    for (uint32_t at = 0; (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
+        const struct rf_restoring *restoring = &table->config.restoring;
+        if (rf_is_restoring(restoring) && rf_restoring_is_of_all(restoring)) {
+            any = true;
+            all_filled = all_filled && rf_restoring_is_complete(restoring);
+        }
+    }
+    if (any && all_filled) {
+        rf_exchange_problem(exchange, RF_CONFLICT,
+                            "a restore is finishing, and must not bring back revoked access: try "
+                            "again when its tables are open. `backup restore` of release 0.5.0 or "
+                            "later restores roles and tokens as inactive ones",
+                            NULL);
+    }
+    return any && all_filled;
 }
 
 bool rf_api_role_exists(const struct rf_exchange *exchange)
@@ -157,12 +230,16 @@ bool rf_api_role_exists(const struct rf_exchange *exchange)
     return rf_tokens_role(&exchange->host->live.auth->tokens, name) != NULL;
 }
 
-void rf_api_role_set(struct rf_exchange *exchange)
+static void set_role(struct rf_exchange *exchange, bool is_active)
 {
     char           name[RF_NAME_MAX + 1], why[256];
     struct rf_role role;
     struct rf_buf  text = {0}, members = {0};
     if (!take_name(exchange, name)) {
+        return;
+    }
+    const struct rf_role *before = rf_tokens_role(&exchange->host->live.auth->tokens, name);
+    if (is_active && (before == NULL || before->of_file) && refuse_during_restore(exchange)) {
         return;
     }
     enum rf_rc rc = rf_rights_parse(name, rf_api_body_as_yaml(exchange->body, &text), &role, why);
@@ -180,19 +257,42 @@ void rf_api_role_set(struct rf_exchange *exchange)
         rf_buf_fini(&members);
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
     } else {
-        change(exchange, RF_RIGHTS_ROLE, name, &text, 200, &members);
+        change(exchange, is_active ? RF_RIGHTS_ROLE : INACTIVE_ROLE, name, rf_buf_slice(&text), 200,
+               &members);
     }
     rf_buf_fini(&text);
 }
 
+void rf_api_role_set(struct rf_exchange *exchange)
+{
+    set_role(exchange, true);
+}
+
+void rf_api_role_set_inactive(struct rf_exchange *exchange)
+{
+    set_role(exchange, false);
+}
+
+void rf_api_role_activate(struct rf_exchange *exchange)
+{
+    change_named(exchange, INACTIVE_ROLE, "name", RF_RIGHT_ACTIVATE);
+}
+
 void rf_api_role_remove(struct rf_exchange *exchange)
 {
-    remove_one(exchange, RF_RIGHTS_ROLE, "name");
+    change_named(exchange, is_inactive(exchange, "roles") ? INACTIVE_ROLE : RF_RIGHTS_ROLE, "name",
+                 "");
+}
+
+void rf_api_token_activate(struct rf_exchange *exchange)
+{
+    change_named(exchange, INACTIVE_TOKEN, "id", RF_RIGHT_ACTIVATE);
 }
 
 void rf_api_token_revoke(struct rf_exchange *exchange)
 {
-    remove_one(exchange, RF_RIGHTS_TOKEN, "id");
+    change_named(exchange, is_inactive(exchange, "tokens") ? INACTIVE_TOKEN : RF_RIGHTS_TOKEN, "id",
+                 "");
 }
 
 /* The text of a token in the map. @param expires NULL: never */
@@ -279,7 +379,7 @@ void rf_api_token_create(struct rf_exchange *exchange)
             "expires lies in the past, by this node's clock: the token would never work", NULL);
     } else if (make_token(id, role, expires == NULL ? NULL : utc, &text, &members)) {
         audit_token(exchange, id, role);
-        change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
+        change(exchange, RF_RIGHTS_TOKEN, id, rf_buf_slice(&text), 201, &members);
     } else {
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
     }
@@ -298,10 +398,10 @@ bool rf_api_token_exists(const struct rf_exchange *exchange)
     return found;
 }
 
-void rf_api_token_import(struct rf_exchange *exchange)
+static void import_token(struct rf_exchange *exchange, bool is_active)
 {
     char id[RF_NAME_MAX + 1], utc[32] = "";
-    if (!take_name(exchange, id)) {
+    if (!take_name(exchange, id) || (is_active && refuse_during_restore(exchange))) {
         return;
     }
     struct rf_buf text = {0}, members = {0};
@@ -329,10 +429,21 @@ void rf_api_token_import(struct rf_exchange *exchange)
             rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
         } else {
             audit_token(exchange, id, role);
-            change(exchange, RF_RIGHTS_TOKEN, id, &text, 201, &members);
+            change(exchange, is_active ? RF_RIGHTS_TOKEN : INACTIVE_TOKEN, id, rf_buf_slice(&text),
+                   201, &members);
         }
     }
     json_decref(root);
     rf_buf_fini(&text);
     rf_buf_fini(&members);
+}
+
+void rf_api_token_import(struct rf_exchange *exchange)
+{
+    import_token(exchange, true);
+}
+
+void rf_api_token_import_inactive(struct rf_exchange *exchange)
+{
+    import_token(exchange, false);
 }
