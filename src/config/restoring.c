@@ -1,5 +1,7 @@
 #include "config/restoring.h"
 
+#include <stdio.h>
+
 #include <stddef.h>
 
 #include "config/schema.h"
@@ -96,6 +98,19 @@ static bool goes_forward(const struct rf_restoring *before, const struct rf_rest
         forward = after->done[i] >= before->done[i];
     }
     return forward;
+}
+
+void rf_restoring_source_table(const struct rf_restoring *restoring, char ret_name[64])
+{
+    /* The source is KIND.TABLE.HASH, and the table's name may have dots of its own. */
+    const char *first = strchr(restoring->source, '.'), *last = strrchr(restoring->source, '.');
+    snprintf(ret_name, 64, "%.*s", first == last ? 0 : (int)(last - first - 1),
+             first == last ? "" : first + 1);
+}
+
+void rf_restoring_trial_name(const struct rf_restoring *restoring, char ret_name[64])
+{
+    snprintf(ret_name, 64, "restore-%s", restoring->id);
 }
 
 const char *rf_restoring_refusal(const struct rf_restoring *before,

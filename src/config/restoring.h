@@ -39,6 +39,11 @@ static inline bool rf_restoring_is_of_all(const struct rf_restoring *restoring)
     return rf_slice_starts_with(rf_slice_str(restoring->source), rf_slice_str("all."));
 }
 
+/* The table's name in the backup. */
+void rf_restoring_source_table(const struct rf_restoring *restoring, char ret_name[64]);
+/* The name under which a restore has its definition checked, while the table that is in its way may still exist. */
+void rf_restoring_trial_name(const struct rf_restoring *restoring, char ret_name[64]);
+
 /* Why a table cannot go from one state to the other; NULL: it can. A restore begins with a new table, only goes forward, and
  * opens the table when all is done. @param before NULL: there is no such table */
 const char *rf_restoring_refusal(const struct rf_restoring *before,

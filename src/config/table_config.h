@@ -45,6 +45,7 @@ struct rf_table_config {
     uint32_t              n_hooks;
     const struct rf_tree *restoring_tree; /* borrowed from the document; NULL: the table is open */
     struct rf_restoring   restoring;
+    struct rf_addresses   restored_from;     /* names of tables */
     char    delimiter[RF_DELIMITER_MAX + 1]; /* of key groups, as written; "": there are none */
     int64_t group_parts;
     struct rf_key_groups  groups;       /* made of these two */

@@ -20,6 +20,7 @@ static const struct {
     {RF_FEATURE_REGIONS, "regions"},
     {RF_FEATURE_COMPLETIONS, "idempotency keys of updates and conditional writes"},
     {RF_FEATURE_UNFILLED, "restores beside a node that is down"},
+    {RF_FEATURE_RESTORED_FROM, "`restored_from`"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

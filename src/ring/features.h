@@ -35,6 +35,8 @@
 #define RF_FEATURE_COMPLETIONS 4096u
 /* Maps of format 7, which name the owners that a restore went on without (ring/map_unfilled.h). */
 #define RF_FEATURE_UNFILLED 8192u
+/* Definitions of tables may have `restored_from`. */
+#define RF_FEATURE_RESTORED_FROM 16384u
 
 /* A release as one number; later ones have higher ones. */
 #define RF_RELEASE(major, minor, patch) ((uint32_t)((major) << 16 | (minor) << 8 | (patch)))
@@ -43,7 +45,8 @@
     (RF_FEATURE_FULL_MAP | RF_FEATURE_ACCEPTED_LOSS | RF_FEATURE_BACKUP |                          \
      RF_FEATURE_KEYED_BUNDLES | RF_FEATURE_ZSTD | RF_FEATURE_ENGINES | RF_FEATURE_RELOAD |         \
      RF_FEATURE_KEY_GROUPS | RF_FEATURE_CHECKS | RF_FEATURE_STAMPS | RF_FEATURE_UPDATES |          \
-     RF_FEATURE_REGIONS | RF_FEATURE_COMPLETIONS | RF_FEATURE_UNFILLED) /* of this release */
+     RF_FEATURE_REGIONS | RF_FEATURE_COMPLETIONS | RF_FEATURE_UNFILLED |                           \
+     RF_FEATURE_RESTORED_FROM) /* of this release */
 
 /* What a message calls a feature, behind "does not know". @param feature one bit of RF_FEATURES */
 const char *rf_feature_name(uint32_t feature);

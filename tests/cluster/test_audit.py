@@ -266,3 +266,31 @@ def test_a_client_passes_bad_nodes():
             found = {(line["op"], line.get("key")) for line in lines if line.get("status") in ("200", "201")}
             return {(op, key) for op in ("put", "update", "get") for key in keys} - found
         until(lambda: not missing(), missing)
+
+
+@pytest.mark.slow
+def test_a_restored_copy_is_audited_like_its_source(cluster, tmp_path):
+    """Also a copy of the copy, and one with another definition. A new definition cannot end that."""
+    node = cluster.nodes[0]
+    (tmp_path / "plain.yaml").write_text("version: 1\ntable: plain\n")
+    for source, copy, more in (("cards", "old", ()), ("old", "older", ("--definition", tmp_path / "plain.yaml")), ("r_1", "read", ())):
+        backup("create", "--to", tmp_path / copy, "--table", source, cluster=cluster)
+        backup("restore", "--from", tmp_path / copy, "--table", source, "--as", copy, *more, cluster=cluster)
+        for one in cluster.nodes:
+            (line,) = ask(one, "GET", f"/api/v1/tables/{copy}/items/k")
+            assert (line["op"], line["table"]) == ("get", copy)
+    assert node.put("k", "v", table="read").ok
+    assert [line["op"] for line in ask(node, "PUT", "/api/v1/tables/older/items/k", data="v")] == ["put"]
+    assert not [line for line in all_lines(node) if (line["op"], line.get("table")) == ("put", "read")]
+    refused = node.request("PUT", "/admin/v1/tables/old", data="version: 1\ntable: old\nttl: 1d\n")
+    assert refused.status_code == 409 and "`restored_from`" in refused.text
+    assert node.request("PUT", "/admin/v1/tables/old", data="version: 1\ntable: old\nttl: 1d\nrestored_from: [cards]\n").ok
+
+
+@pytest.mark.slow
+def test_no_restore_makes_a_copy_that_is_not_audited(cluster):
+    """The command line of 0.4.0 sends such definitions."""
+    def begin(source, copy):
+        restoring = {"backup": "b", "source": f"one.{source}.0123456789abcdef", "id": "a1", "units": 1, "done": [0]}
+        return cluster.nodes[0].request("PUT", f"/admin/v1/tables/{copy}", json={"version": 1, "table": copy, "restoring": restoring}).status_code
+    assert [begin(*pair) for pair in (("cards", "bare"), ("cards", "r_half"), ("r_1", "r_2"), ("default", "bare"))] == [409, 409, 200, 200]

@@ -164,11 +164,20 @@ def unfilled(cluster, lacks):
     second.start()
 
 
+def restored_from(cluster, lacks):
+    """Until then, a restore under another name goes without it."""
+    first = cluster.nodes[0]
+    check_setting(cluster, lacks, "copy", "restored_from: [default]", "`restored_from`")
+    cluster.ask(first, "backup", "create", "--to", cluster.dir / "backups")
+    cluster.ask(first, "backup", "restore", "--from", cluster.dir / "backups", "--table", "default", "--as", "beside", "--replace")
+    assert ("restored_from" in cluster.ask(first, "table", "show", "beside")) != lacks
+
+
 CASES = {"FULL_MAP": full_map, "ACCEPTED_LOSS": accepted_loss, "BACKUP": backup, "KEYED_BUNDLES": keyed_bundles, "ZSTD": zstd,
          "ENGINES": engines, "RELOAD": reload, "KEY_GROUPS": key_groups, "CHECKS": checks, "STAMPS": stamps, "UPDATES": updates,
          "REGIONS": regions, "COMPLETIONS": completions}
-# These wait for a death, and need other features.
-SLOW_CASES = {"UNFILLED": unfilled}
+# These need other features, and some wait for a death.
+SLOW_CASES = {"UNFILLED": unfilled, "RESTORED_FROM": restored_from}
 
 
 # The settings of tables that all releases know.

@@ -99,9 +99,10 @@ void rf_definition_write(const struct rf_definition      *definition,
     const struct rf_table_config *config = &definition->config;
     const struct rf_tree         *root = &definition->document.root;
     bool recounts = config->regions.n != 0 ? !edit->keeps_regions : edit->copies != config->n;
+    bool adds_origins = edit->origins->n > config->restored_from.n;
     rf_buf_clear(ret_text);
-    if (strcmp(edit->name, config->table) == 0 && !recounts && edit->restoring == NULL &&
-        config->n_hooks == 0) {
+    if (strcmp(edit->name, config->table) == 0 && !recounts && !adds_origins &&
+        edit->restoring == NULL && config->n_hooks == 0) {
         rf_buf_append_slice(ret_text, rf_document_text(&definition->document));
         return;
     }
@@ -111,6 +112,7 @@ void rf_definition_write(const struct rf_definition      *definition,
         snprintf(name, sizeof(name), "%s", edit->name);
         entry.text = strcmp(entry.key, "table") == 0 ? name : entry.text;
         if (!(recounts && strcmp(entry.key, "replication") == 0) &&
+            !(adds_origins && strcmp(entry.key, "restored_from") == 0) &&
             strcmp(entry.key, "hooks") != 0) {
             rf_tree_write(
                 &(struct rf_tree){.kind = RF_TREE_MAP, .children = &entry, .n_children = 1}, true,
@@ -119,6 +121,10 @@ void rf_definition_write(const struct rf_definition      *definition,
     }
     if (recounts) {
         write_replication(config, edit->copies, ret_text);
+    }
+    for (uint32_t i = 0; adds_origins && i < edit->origins->n; i++) {
+        rf_buf_printf(ret_text, "%s\"%s\"%s", i == 0 ? "restored_from: [" : ", ",
+                      edit->origins->list[i], i + 1 == edit->origins->n ? "]\n" : "");
     }
     if (edit->restoring != NULL) {
         rf_restoring_write(edit->restoring, ret_text);

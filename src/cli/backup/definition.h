@@ -28,6 +28,7 @@ struct rf_definition_edit {
     int64_t                    copies;
     const struct rf_restoring *restoring;     /* NULL: the table is open */
     bool                       keeps_regions; /* else `copies` replaces them */
+    const struct rf_addresses *origins; /* its `restored_from`, if they are more than it has */
 };
 
 /* Replaces the contents of the buffer. A definition that needs no change keeps its text, with its comments. */

@@ -170,6 +170,45 @@ static bool take_definition(struct rf_worker *worker, struct rf_target *target, 
     return good;
 }
 
+/* Adds the name unless the list has it. False: the list is full. */
+static bool add_origin(struct rf_addresses *origins, const char *name)
+{
+    uint32_t at = 0;
+    while (at < origins->n && strcmp(origins->list[at], name) != 0) {
+        at++;
+    }
+    if (at == origins->n && at < RF_ADDRESSES_MAX) {
+        snprintf(origins->list[origins->n++], sizeof(origins->list[0]), "%s", name);
+    }
+    return at < RF_ADDRESSES_MAX;
+}
+
+/* The nodes audit a table like those of which it is a copy. An interrupted restore goes on as it began. */
+static bool find_origins(struct rf_worker *worker, const struct rf_restore_plan *plan,
+                         struct rf_target *target)
+{
+    struct rf_definition saved;
+    const char          *source = rf_cli_text(target->table, "name");
+    if (target->state == RF_TARGET_OURS ? !target->present_has_origins
+                                        : !rf_cli_is_true(plan->inventory, "takes_restored_from")) {
+        return true;
+    }
+    bool parsed =
+        rf_definition_parse(rf_cli_text(target->table, "definition"), &saved, &worker->error);
+    target->origins = target->definition.config.restored_from;
+    bool fits = strcmp(source, target->name) == 0 || add_origin(&target->origins, source);
+    for (uint32_t i = 0; i < saved.config.restored_from.n && fits; i++) {
+        fits = add_origin(&target->origins, saved.config.restored_from.list[i]);
+    }
+    rf_definition_fini(&saved);
+    return parsed &&
+           (fits ||
+            RF_FAIL(
+                &worker->error, RF_CONFLICT,
+                "its `restored_from` would have more than %u names: restore it under one of its former names",
+                RF_ADDRESSES_MAX));
+}
+
 static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *table,
                        json_t *given)
 {
@@ -180,7 +219,8 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
     snprintf(target->name, sizeof(target->name), "%s",
              name_in_cluster(options, rf_cli_text(table, "name")));
     if (!begin_restoring(worker, plan, target) ||
-        !take_definition(worker, target, given, !plan->whole) || !rf_target_look(worker, target)) {
+        !take_definition(worker, target, given, !plan->whole) || !rf_target_look(worker, target) ||
+        !find_origins(worker, plan, target)) {
         return rf_fail_for_table(worker, target->name);
     }
     int64_t saved = target->definition.config.n;

@@ -23,7 +23,8 @@ static bool send_definition(struct rf_worker *worker, const struct rf_target *ta
                             struct rf_http_call call)
 {
     struct rf_buf             text = {0};
-    struct rf_definition_edit edit = {name, target->copies, restoring, target->keeps_regions};
+    struct rf_definition_edit edit = {name, target->copies, restoring, target->keeps_regions,
+                                      &target->origins};
     rf_definition_write(&target->definition, &edit, &text);
     worker->client.result.status = 0;
     call.body = rf_buf_slice(&text);
@@ -49,6 +50,7 @@ bool rf_target_look(struct rf_worker *worker, struct rf_target *target)
     target->present_text = rf_hash64(rf_slice_str(rf_cli_text(table, "definition")), 0);
     target->present_copies = present.config.n;
     target->present_has_regions = present.config.regions.n != 0;
+    target->present_has_origins = present.config.restored_from.n != 0;
     target->state = !restoring ? RF_TARGET_OPEN
                     : strcmp(target->present.source, target->restoring.source) == 0
                         ? RF_TARGET_OURS
@@ -63,7 +65,7 @@ bool rf_target_continues(const struct rf_target *target)
     struct rf_buf text = {0};
     rf_definition_write(&target->definition,
                         &(struct rf_definition_edit){target->name, target->copies, &target->present,
-                                                     target->keeps_regions},
+                                                     target->keeps_regions, &target->origins},
                         &text);
     bool same = rf_hash64(rf_buf_slice(&text), 0) == target->present_text;
     rf_buf_fini(&text);
@@ -73,8 +75,8 @@ bool rf_target_continues(const struct rf_target *target)
 /* Under a name that no table has, since the one in the way may still be there. */
 bool rf_target_check(struct rf_worker *worker, const struct rf_target *target)
 {
-    char name[32];
-    snprintf(name, sizeof(name), "restore-%s", target->restoring.id);
+    char name[64];
+    rf_restoring_trial_name(&target->restoring, name);
     return send_definition(worker, target, name, &target->restoring,
                            (struct rf_http_call){.method = "POST", .target = "/check"});
 }

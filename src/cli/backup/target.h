@@ -19,13 +19,14 @@ struct rf_target {
     struct rf_definition definition;
     int64_t              copies;
     bool                 keeps_regions;
+    struct rf_addresses  origins;   /* for its `restored_from` */
     struct rf_restoring  restoring; /* during a run, `done` is under the pool's lock */
     bool                 unsaved;   /* the cluster does not know all of `done` */
     /* As rf_target_look has found it: */
     enum rf_target_state state;
     uint64_t             incarnation;
     int64_t              present_copies;
-    bool                 present_has_regions;
+    bool                 present_has_regions, present_has_origins;
     uint64_t             present_text; /* a hash of its definition */
     struct rf_restoring  present;
 };

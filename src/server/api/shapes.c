@@ -215,7 +215,7 @@ static const struct shape {
         {"TokenList", "tokens!:[Token] inactive:[Token]",
          "All tokens. Those in `inactive` were restored, and give no access until they are activated."},
         {"Inventory",
-         "cluster! cluster_id! time_ms!:int partitions!:int checks_restores:bool owners!:[Owner] tables!:[InventoryTable] roles!:[Role] tokens!:[HashedToken]",
+         "cluster! cluster_id! time_ms!:int partitions!:int checks_restores:bool takes_restored_from:bool owners!:[Owner] tables!:[InventoryTable] roles!:[Role] tokens!:[HashedToken]",
          "What a backup has beside the items. With `checks_restores`, the node refuses a restore's definition if too many members are down."},
         {"RowsStored", "stored!:int",
          "How many items were stored. Those that have expired are not."},

@@ -14,6 +14,7 @@ static const struct {
     {"storage", RF_FEATURE_ENGINES},
     {"key_groups", RF_FEATURE_KEY_GROUPS},
     {"restoring", RF_FEATURE_BACKUP},
+    {"restored_from", RF_FEATURE_RESTORED_FROM},
     {"replication.regions", RF_FEATURE_REGIONS},
     {"replication.quorum", RF_FEATURE_REGIONS},
 };

@@ -7,7 +7,9 @@
 #include "io/clock.h"
 #include "ring/features.h"
 #include "server/catalog/table_check.h"
+#include "server/catalog/audited.h"
 #include "server/host/control_host.h"
+#include "server/host/reload.h"
 #include "server/host/region_change.h"
 #include "server/host/releases.h"
 #include "server/host/restore_check.h"
@@ -222,6 +224,15 @@ static bool is_served(struct rf_table_change *change, const struct rf_table_conf
 
 /* ---- All checks ---- */
 
+static bool evades_audit(const struct rf_control_host *host, const struct rf_table_def *def,
+                         char ret_why[320])
+{
+    const struct rf_server       *server = host->base.server;
+    const struct rf_server_table *before = rf_catalog_find(&server->catalog, def->config.table);
+    return rf_audit_is_evaded(&rf_server_config(server)->audit,
+                              before == NULL ? NULL : &before->config, &def->config, ret_why);
+}
+
 enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_change *change,
                                  struct rf_map_entry *entry, uint32_t n_owners,
                                  struct rf_map_command *ret_command, char ret_why[320])
@@ -231,14 +242,15 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
     enum rf_rc           rc = def == NULL
                                   ? RF_NO_MEMORY
                                   : rf_table_check(catalog, entry, def, n_owners, ret_command, ret_why);
-    if (rc == RF_OK && ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
-                         (!rf_table_is_readable(host, entry->name, ret_why) ||
-                          rf_region_blocks_step(host, &def->config, ret_why))) ||
-                        !is_readable(host, def, "the definition", ret_why) ||
-                        rf_region_lacks_room(host, &def->config, ret_why) ||
-                        (def->is_restoring && rf_catalog_find(catalog, entry->name) == NULL &&
-                         rf_restore_lacks_nodes(host, def, ret_why)) ||
-                        !is_served(change, &def->config, n_owners, ret_why))) {
+    if (rc == RF_OK &&
+        ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
+          (!rf_table_is_readable(host, entry->name, ret_why) ||
+           rf_region_blocks_step(host, &def->config, ret_why))) ||
+         !is_readable(host, def, "the definition", ret_why) ||
+         rf_region_lacks_room(host, &def->config, ret_why) ||
+         (def->is_restoring && rf_catalog_find(catalog, entry->name) == NULL &&
+          rf_restore_lacks_nodes(host, def, ret_why)) ||
+         evades_audit(host, def, ret_why) || !is_served(change, &def->config, n_owners, ret_why))) {
         rf_blob_drop(ret_command->entry.blob);
         ret_command->entry = (struct rf_map_entry){0};
         rc = RF_CONFLICT;

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "http/base64.h"
 #include "io/tls.h"
+#include "server/catalog/audited.h"
 #include "server/http/access.h"
 #include "server/http/connection.h"
 
@@ -157,13 +158,15 @@ static bool is_behind(const struct rf_exchange *exchange, char ret_detail[200])
     return true;
 }
 
-static bool has_table(const struct rf_addresses *patterns, const char *table)
+static bool is_audited(const struct rf_exchange *exchange, enum rf_audit_op op, const char *name)
 {
-    bool found = false;
-    for (uint32_t i = 0; i < patterns->n && !found; i++) {
-        found = rf_name_matches(patterns->list[i], table);
-    }
-    return found;
+    const struct rf_audit_config *config = &log_of(exchange)->config;
+    const struct rf_server_table *table =
+        rf_catalog_find(&exchange->host->base.server->catalog, name);
+    const struct rf_addresses *origins = table == NULL ? NULL : &table->config.restored_from;
+    return (ops[op].reads && rf_audit_covers(&config->read, name, origins)) ||
+           (ops[op].writes && rf_audit_covers(&config->write, name, origins)) ||
+           (!ops[op].reads && !ops[op].writes);
 }
 
 /* @param access the outcome of the check of rights */
@@ -171,10 +174,7 @@ static enum rf_rc note_table(struct rf_exchange *exchange, enum rf_audit_op op, 
                              struct rf_slice key, enum rf_rc access, uint32_t *ret_note,
                              char ret_detail[200])
 {
-    const struct rf_audit_config *config = &log_of(exchange)->config;
-    bool is_wanted = access == RF_OK && ((ops[op].reads && has_table(&config->read, table)) ||
-                                         (ops[op].writes && has_table(&config->write, table)) ||
-                                         (!ops[op].reads && !ops[op].writes));
+    bool is_wanted = access == RF_OK && is_audited(exchange, op, table);
     if (is_wanted && is_behind(exchange, ret_detail)) {
         return RF_AUDIT_BEHIND;
     }
