@@ -88,6 +88,12 @@ def test_a_backup_leaves_inactive_tokens_out(cluster):
     assert "cd" * 32 not in node.request("GET", "/admin/v1/tokens").text
 
 
+def test_an_inactive_token_does_not_hide_one_in_the_tokens_file(cluster):
+    node = cluster.nodes[0]
+    assert node.request("PUT", "/admin/v1/tokens/dev/inactive", json={"role": "admin", "sha256": "cd" * 32}).ok
+    assert "in the tokens file" in cluster.ask(node, "token", "revoke", "dev", code=1)
+
+
 def test_nodes_refuse_a_restore_that_adds_active_tokens(cluster):
     """The command line of 0.4.0 sends these requests after it has filled the tables, and before it opens them."""
     node = cluster.nodes[0]

@@ -291,8 +291,9 @@ void rf_api_token_activate(struct rf_exchange *exchange)
 
 void rf_api_token_revoke(struct rf_exchange *exchange)
 {
-    change_named(exchange, is_inactive(exchange, "tokens") ? INACTIVE_TOKEN : RF_RIGHTS_TOKEN, "id",
-                 "");
+    /* A token of this name in the tokens file still works, so removing an inactive one must not pass for its revocation. */
+    bool means_inactive = !rf_api_token_exists(exchange) && is_inactive(exchange, "tokens");
+    change_named(exchange, means_inactive ? INACTIVE_TOKEN : RF_RIGHTS_TOKEN, "id", "");
 }
 
 /* The text of a token in the map. @param expires NULL: never */
