@@ -145,7 +145,7 @@ def test_shipped_plugins_of_abi_2_1(name, tmp_path):
     assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
 
 
-PLUGINS_2_2 = sorted(str(path.relative_to(ROOT / "tests/abi")) for path in ROOT.glob("tests/abi/2.2*/*.so"))
+PLUGINS_2_2 = sorted(f"{folder}/{path.name}" for folder in ("2.2", "2.2-c3cc3f2f") for path in (ROOT / "tests/abi" / folder).iterdir())
 
 
 @pytest.mark.parametrize("path", [pytest.param(one, marks=() if one == "2.2-c3cc3f2f/conflict-lww.so" else pytest.mark.slow) for one in PLUGINS_2_2])
