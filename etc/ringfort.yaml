@@ -14,6 +14,7 @@ tls:
   ca: ca.crt
   cert: n1.crt
   key: n1.key
+  crl: crl.pem                    # without it, the node accepts revoked certificates
 auth:
   tokens_file: tokens.yaml        # `auth: none` must be written out to run open
 storage:

@@ -27,6 +27,11 @@ def test_packages_have_the_settings_of_init(shipped, file):
         assert section.items() <= with_defaults.get(name, {}).items()
 
 
+@pytest.mark.parametrize("file", ["packaging/container.yaml", "etc/ringfort.yaml"])
+def test_packages_refuse_revoked_certificates(file):
+    assert yaml.safe_load((ROOT / file).read_text())["tls"]["crl"].endswith("crl.pem")
+
+
 def test_clusters_of_tests_have_a_change_log(shared):
     assert shared.nodes[0].request("GET", "/api/v1/tables/default/log").status_code == 200
 
