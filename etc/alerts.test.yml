@@ -112,8 +112,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: ringfort, instance: a}
             exp_annotations:
-              summary: "a cannot serve requests."
-              action: "Its /health/ready says why."
+              summary: "a is not ready."
+              action: "Its /health/ready says why. If it is rebuilding, let it finish, and stop no other node."
   - interval: 1m
     input_series:
       - {series: 'ringfort_operation_duration_seconds_bucket{job="ringfort", instance="a", le="0.250000"}', values: 0+900x20}

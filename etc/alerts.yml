@@ -67,8 +67,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot serve requests."
-          action: "Its /health/ready says why."
+          summary: "{{ $labels.instance }} is not ready."
+          action: "Its /health/ready says why. If it is rebuilding, let it finish, and stop no other node."
       - alert: RingfortSlowRequests
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(ringfort_operation_duration_seconds_bucket[5m]))) > 0.25
         for: 10m

@@ -4,7 +4,7 @@ import time
 
 import pytest
 from harness.cluster import Cluster, each, until
-from harness.mishaps import assert_served, fill, launch, wait_idle, wait_ready, wipe
+from harness.mishaps import assert_served, fill, launch, wait_idle, wait_ready, wait_serving, wipe
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
 GRACE_S = 4
@@ -38,6 +38,7 @@ def assert_merged(cluster, keys):
     wait_idle(cluster.nodes)
     assert_served(cluster.nodes[1], "orders", keys)
     until(lambda: all(is_whole(node) for node in cluster.nodes), "all replicas are whole", seconds=120)
+    wait_ready(*cluster.nodes)
     for node in cluster.nodes:
         assert_served(node, "orders", keys)
 
@@ -57,7 +58,7 @@ def test_one_snapshot_is_all_that_is_left(tmp_path):
         first.sees("n1")
         cluster.ask(first, "cluster", "recover", "n1")
         each(launch, others)
-        wait_ready(*others)
+        each(wait_serving, others)
         each(accept_loss, others)
         assert_merged(cluster, keys)
 
@@ -76,7 +77,7 @@ def test_one_disk_is_lost_and_the_log_of_the_other():
         first.sees("n1")
         cluster.ask(first, "cluster", "recover", "n1")
         launch(second)
-        wait_ready(second)
+        wait_serving(second)
         accept_loss(second)
         assert_merged(cluster, keys)
 
@@ -93,6 +94,6 @@ def test_a_former_owner_still_has_the_only_copy():
         new.kill()
         wipe(new)
         launch(new)
-        wait_ready(new)
+        wait_serving(new)
         accept_loss(new)
         assert_served(new, "single", keys)

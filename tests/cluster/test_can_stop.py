@@ -73,13 +73,13 @@ def test_dead_and_rebuilding_nodes():
         assert n1.json("/health/cluster?for=write")["reason"] == "quorum"
         assert "n2 has lost data" in no(fleet, "--rack", "r3")
         n5.wipe()
-        fleet.start([n5])
+        fleet.start([n5], rebuilding=[n5])
         text = no(fleet, "--rack", "r3", "--ignore-table", "cache")
         assert "n5 is getting the data of its lost disk" in text and "data is moving" in text
 
 
 def test_a_node_that_has_missed_a_restore():
-    """It is ready, but answers no reads of that table while the nodes that could fill it are down."""
+    """It is not ready, and answers no reads of that table while the nodes that could fill it are down."""
     with Fleet(6, {**CHEAP, **PATIENT, **SHORT_DEATH}) as fleet:
         fleet.grow(6)
         n1, _, _, n4, n5, n6 = fleet.nodes
@@ -90,8 +90,8 @@ def test_a_node_that_has_missed_a_restore():
         fleet.cli("backup", "create", "--to", fleet.dir / "backups")
         fleet.cli("backup", "restore", "--from", fleet.dir / "backups", "--table", "default", "--as", "again")
         fleet.end([n4, n6])
-        fleet.start([n5])
-        assert "n5 has missed a restore" in no(fleet, "n1")
+        fleet.start([n5], rebuilding=[n5])
+        assert "n5 is not ready, because it is rebuilding" in no(fleet, "n1")
         fleet.start([n4, n6])
         yes(fleet, "n1")
 

@@ -88,7 +88,7 @@ def test_three_dead_nodes_and_a_rebuild_that_waits(fleet):
     """The rebuild can be neither cancelled nor overtaken, and both refusals say what ends it."""
     lose(fleet, 4, 7, 5, spares=2)
     fleet.nodes[4].wipe()
-    fleet.start([fleet.nodes[4]])
+    fleet.start([fleet.nodes[4]], rebuilding=[fleet.nodes[4]])
     for words in (("cancel",), ("replace", "n4", "--with", "n10")):
         until(lambda: advised(fleet.cli("cluster", *words, code=1)) == ["repair start --accept-loss --node n5"], "the refusal names the way")
     follow(fleet, fleet.cli("cluster", "status"))

@@ -6,7 +6,8 @@ import threading
 
 import pytest
 import requests
-from harness.cluster import attempt, until
+from harness.cluster import until
+from harness.mishaps import wait_serving
 from harness.settings import SHORT_DEATH
 from pytest import approx
 
@@ -128,7 +129,7 @@ def test_lost_majority(cluster):
         copy.start()
     until(lambda: "--accept-loss" in first.request("GET", PLAN).json().get("problem", ""), "the copies wait for lost rows")
     for node in lost:
-        until(lambda: attempt(node.request, "GET", "/health/ready"), f"{node.name} has started, too")
+        assert wait_serving(node) == "rebuilding"
         assert node.request("POST", "/admin/v1/repairs", json={"accept_loss": True}).status_code in (200, 202)
     for copy in copies:
         copy.join()

@@ -128,10 +128,10 @@ class Fleet:
         self.nodes.append(node)
         return node
 
-    def start(self, nodes):
+    def start(self, nodes, rebuilding=()):
         for node in nodes:
             node.start()
-        self.settle()
+        self.settle(rebuilding)
 
     def end(self, nodes, how=signal.SIGKILL):
         for node in nodes:
@@ -152,12 +152,17 @@ class Fleet:
                 self.on_wait(f"until {node.name} {what}, after {done} of {len(nodes)} nodes")
                 time.sleep(min(1, len(self.nodes) / 100))
 
-    def settle(self):
-        """Until all nodes that run are ready, and count just as many as alive. A node that has ended may first count as unreachable."""
+    def settle(self, rebuilding=()):
+        """Until all nodes that run are ready, but for those that must be `rebuilding`, and count just as many as alive. A node that has
+        ended may first count as unreachable."""
         def knows_who_is_up(node):
             health = node.json("/admin/v1/health")
             return health.get("nodes_up") == len(self.running()) and all(problem["code"] != "node_unreachable" for problem in health["problems"])
-        self.wait(lambda node: node.json("/health/ready").get("status") == "ready", "is ready")
+
+        def is_as_expected(node):
+            answer = node.json("/health/ready")
+            return answer.get("reason") == "rebuilding" if node in rebuilding else answer.get("status") == "ready"
+        self.wait(is_as_expected, "is ready")
         self.wait(knows_who_is_up, "knows who is up")
 
     def wait_for_owners(self):

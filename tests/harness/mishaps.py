@@ -5,6 +5,8 @@ import subprocess
 
 from harness.cluster import attempt, until
 
+SERVING = ("ready", "rebuilding")  # the readiness of a node that coordinates requests
+
 
 def launch(node, programs=None, server="ringfortd", **variables):
     """Starts a node and does not wait for it. `ringfort dev` can stop it. Returns the process."""
@@ -31,6 +33,11 @@ def readiness(node):
 def wait_ready(*nodes):
     for node in nodes:
         until(lambda node=node: readiness(node) == "ready", lambda node=node: f"{node.name} is ready: {node.log()[-2000:]}")
+
+
+def wait_serving(node):
+    """Waits until the node serves requests, with or without its data. Returns the first readiness that says so."""
+    return until(lambda: (state := readiness(node)) in SERVING and state, lambda: f"{node.name} serves: {readiness(node)}")
 
 
 def wipe(node):

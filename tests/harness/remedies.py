@@ -2,7 +2,7 @@
 import re
 import time
 
-from harness.mishaps import readiness
+from harness.mishaps import SERVING, readiness
 
 PATIENCE_S = 5  # for so long an advice must stand before something is given up for it
 
@@ -32,7 +32,7 @@ class Remedies:
         return refusals[-1] if ready.get("reason") == "refused" and refusals else ready.get("detail", "")
 
     def mend_node(self, node):
-        """For a node that has ended or is not ready. True: something was done."""
+        """For a node that has ended or does not serve. True: something was done."""
         text = self.said[node.name] = self.complaint(node)
         if re.search(r"same files?|same one|set it back|hash_secret_file", text):
             node.end()
@@ -61,7 +61,7 @@ class Remedies:
         return bool(missing)
 
     def mend_cluster(self, node, plan):
-        """For a node that is ready. True: something was done."""
+        """For a node that serves requests. True: something was done."""
         text = self.said[node.name] = f"{plan.get('no_majority', '')} {plan.get('problem', '')}"
         if node.json("/admin/v1/repairs").get("rebuild", {}).get("why"):
             text = self.said[node.name] = text + node.command("repair", "status")[1]
@@ -108,14 +108,14 @@ class Remedies:
     def look(self):
         """True: all nodes serve, no data moves, and nothing is missing."""
         states = {node: readiness(node) for node in self.site.running()}
-        if any(self.mend_node(node) for node, state in states.items() if state != "ready"):
+        if any(self.mend_node(node) for node, state in states.items() if state not in SERVING):
             return False
         if None in states.values():
             self.since = {}
             return False
-        plans = {node: node.json("/admin/v1/plan") for node, state in states.items() if state == "ready"}
+        plans = {node: node.json("/admin/v1/plan") for node, state in states.items() if state in SERVING}
         if any(self.mend_cluster(node, plan) for node, plan in plans.items()):
             return False
-        return len(plans) == len(states) and len({plan.get("epoch") for plan in plans.values()}) == 1 and all(
+        return all(state == "ready" for state in states.values()) and len({plan.get("epoch") for plan in plans.values()}) == 1 and all(
             plan.get("state") != "moving" and all(one["alive"] or one["state"] in ("joining", "left") for one in plan["nodes"])
             and node.json("/admin/v1/repairs").get("rebuild", {}).get("losses") == 0 for node, plan in plans.items())

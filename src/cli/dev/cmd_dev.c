@@ -187,7 +187,7 @@ static sigset_t end_signals(void)
 }
 
 /* Waits until these nodes are ready, one of them cannot become so, or a blocked signal comes. Watches all processes at once: one node may
- * never get ready because another one has ended. */
+ * never get ready because another one has ended. It does not wait for a rebuild, which may need a further node or command. */
 static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, uint32_t n,
                        struct rf_http_client *client)
 {
@@ -203,6 +203,12 @@ static bool wait_ready(const struct rf_devcluster *dev, const uint32_t *nodes, u
         }
         uint32_t node = nodes[ready];
         if (is_ready(dev, node, client, &now)) {
+            ready++;
+            continue;
+        }
+        if (strcmp(now.reason, "rebuilding") == 0) {
+            rf_notice("node n%u serves requests, but is not ready yet: %s", node + 1,
+                      now.error.text);
             ready++;
             continue;
         }

@@ -266,7 +266,9 @@ static const struct rf_route list[] = {
      .answer = "{\"status\":\"live\"}"},
     {RF_HTTP_GET, "/health/ready", RF_RIGHT_NONE, RF_CLASS_SMALL, NULL, rf_api_health_ready,
      .id = "checkReady", .shape = "Probe", .summary = "Shall this node get requests?",
-     .text = "503 with the reason when not.", .answer = "{\"status\":\"ready\"}"},
+     .text =
+         "503 with the reason when not. A node that lacks its data is not ready (`rebuilding`) until it has streamed it from the other replicas. That may take hours, so do not restart a node because it is not ready.",
+     .answer = "{\"status\":\"ready\"}"},
     {RF_HTTP_GET, "/health/cluster", RF_RIGHT_NONE, RF_CLASS_SMALL, NULL, rf_api_health_cluster,
      .id = "checkCluster", .shape = "Probe", .summary = "Would such requests succeed for all keys?",
      .text = "503 with the reason when not.", .query = "for!", .answer = "{\"status\":\"ok\"}",

@@ -9,6 +9,7 @@
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"
 #include "server/host/engine_states.h"
+#include "server/host/missing_data.h"
 #include "server/host/region_change.h"
 #include "server/host/reload.h"
 #include "server/host/shard_host.h"
@@ -165,6 +166,8 @@ void rf_meter_gauge(struct rf_meter *meter, struct rf_server *server)
     size_t                     resident = 0;
     (void)uv_resident_set_memory(&resident);
     of[RF_FIGURE_ALARMS] |= rf_server_config(server)->audit.file[0] != 0 ? RF_FACT_AUDITS : 0;
+    of[RF_FIGURE_ALARMS] |=
+        rf_missing_data_state(server) == RF_DATA_MISSING ? RF_FACT_DATA_MISSING : 0;
     of[RF_FIGURE_MEMORY_BYTES] = resident;
     of[RF_FIGURE_DATA_BYTES] =
         stats.store.file_bytes + stats.store.engine_bytes + stats.store.wal_live_bytes;

@@ -14,6 +14,7 @@
 #include "ring/features.h"
 #include "server/catalog/tables.h"
 #include "server/host/control_host.h"
+#include "server/host/missing_data.h"
 #include "server/host/releases.h"
 #include "server/host/reload.h"
 
@@ -419,6 +420,9 @@ static void end_turn(void *user)
         rf_links_greet(host);
     }
     rf_background_kick(host);
+    if (atomic_load_explicit(&host->data_state, memory_order_relaxed) == RF_DATA_UNCHECKED) {
+        rf_missing_data_check(host);
+    }
     rf_scheduling_note_turn(&host->scheduling, rf_loop_now(&host->base.loop).mono_us,
                             host->turn_events);
     host->turn_events = 0;
@@ -621,6 +625,7 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
 {
     publish_sizes(host);
     rf_engine_states_publish(host);
+    rf_missing_data_check(host);
     rf_large_groups_look(&host->large_groups, host->store, &host->base.server->catalog.tables,
                          rf_clock_now().mono_us);
     struct rf_shard_host_stats stats = {

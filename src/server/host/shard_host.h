@@ -77,7 +77,8 @@ struct rf_shard_host {
     /* Of operations on items since the counters were last published, in microseconds. */
     struct rf_histogram latencies;
     struct rf_links     peers;
-    bool                drained; /* serves no clients any more */
+    bool                drained;    /* serves no clients any more */
+    _Atomic uint8_t     data_state; /* enum rf_data_state of host/missing_data.h */
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;

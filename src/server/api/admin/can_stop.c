@@ -73,17 +73,18 @@ static bool put_tables(struct rf_buf *body, struct check *check)
 /* Returns whether there are any. One node may drop its rows in memory, since the other replicas give them back. */
 static bool put_obstacles(struct rf_buf *body, const struct check *check, uint32_t n_stopping)
 {
-    bool has_any = false;
+    const char *last = NULL; /* a node that has lost its disk is in the ring twice, side by side */
     rf_json_open(body, "obstacles", "[");
     for (uint32_t m = 0; m < check->view->ring->n_members; m++) {
         const struct rf_roll_entry *entry = &check->call.entries[m];
         bool                        drops = entry->stops && entry->cannot_save && n_stopping > 1;
-        if (!check->missed[m] && !drops) {
+        const char                 *name = check->view->ring->members[m].name;
+        if ((!check->missed[m] && !drops) || (last != NULL && strcmp(name, last) == 0)) {
             continue;
         }
-        has_any = true;
+        last = name;
         rf_json_open(body, NULL, "{");
-        rf_json_text(body, "node", check->view->ring->members[m].name);
+        rf_json_text(body, "node", name);
         rf_json_text(body, "text",
                      drops ? "has no room to save its tables in memory, and can only stop alone"
                      : entry->why != NULL ? entry->why
@@ -94,7 +95,7 @@ static bool put_obstacles(struct rf_buf *body, const struct check *check, uint32
         rf_json_close(body, "}");
     }
     rf_json_close(body, "]");
-    return has_any;
+    return last != NULL;
 }
 
 /* What would wait, although no key needs it. */

@@ -10,6 +10,8 @@
 #include "server/api/admin/verdict.h"
 #include "server/api/query.h"
 #include "server/catalog/degraded.h"
+#include "server/host/control_host.h"
+#include "server/host/missing_data.h"
 #include "server/host/reload.h"
 #include "server/http/relay.h"
 
@@ -64,6 +66,82 @@ static bool is_cut_off_by_names(struct rf_shard_host *host, const struct rf_ring
     return lacks_address;
 }
 
+/* Is this node streaming its ranges while an owner that gives up ranges is gone? That is the case after a lost disk, whose former id
+ * is the leaving owner, and when the node replaces a dead one. Right after a start all members count as alive, so an owner must also
+ * have sent a report. Such a node is not a replica yet, so any cluster that can serve has another node that can be ready. */
+static bool replaces_lost_owner(struct rf_shard_host *host, const struct rf_ring *ring)
+{
+    struct rf_server *server = host->base.server;
+    uint16_t          self = rf_ring_by_node(ring, rf_db_node(server->db));
+    struct rf_figures figures;
+    if (self == RF_NO_MEMBER || ring->members[self].state != RF_MEMBER_ARRIVING) {
+        /* If its rebuild was cancelled while it was down, it waits to be admitted again. */
+        return self != RF_NO_MEMBER && rf_ring_has_namesake(ring, self);
+    }
+    for (uint16_t m = 0; m < ring->n_members; m++) {
+        if (ring->members[m].state == RF_MEMBER_LEAVING &&
+            (!rf_shard_alive(host->shard, m) ||
+             !rf_reports_find(&server->control->reports, &ring->members[m], &figures))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Is another owner ready, as far as gossip and its reports tell? One that has not reported yet counts as ready, because this node
+ * must not become ready for lack of information. */
+static bool is_other_owner_ready(struct rf_shard_host *host, const struct rf_ring *ring)
+{
+    struct rf_server *server = host->base.server;
+    for (uint16_t m = 0; m < ring->n_members; m++) {
+        const struct rf_member *member = &ring->members[m];
+        struct rf_figures       figures = {0};
+        bool is_owner = member->state == RF_MEMBER_NORMAL || member->state == RF_MEMBER_LEAVING;
+        bool is_up = rf_shard_alive(host->shard, m) || rf_shard_is_unreachable(host->shard, m);
+        if (!is_owner || !is_up || member->node == rf_db_node(server->db) ||
+            rf_shard_storage(host->shard, m) == RF_STORAGE_READ_ONLY) {
+            continue;
+        }
+        (void)rf_reports_find(&server->control->reports, member, &figures);
+        if ((figures.of[RF_FIGURE_ALARMS] &
+             (RF_FACT_DATA_MISSING | RF_ALARM_STOPPING | RF_ALARM_CLOCK)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Orchestrators take the next node, and possibly its disk, as soon as this one is ready. So a node that lacks its data is not ready,
+ * however long the rebuild takes or stalls. The exception keeps a cluster reachable in which all live owners have lost data. */
+static struct rf_not_ready missing_data(struct rf_shard_host *host, const struct rf_ring *ring)
+{
+    struct rf_server  *server = host->base.server;
+    enum rf_data_state state = rf_missing_data_state(server);
+    if (state == RF_DATA_UNCHECKED) {
+        return (struct rf_not_ready){"starting", "the node has just started and opens its tables"};
+    }
+    if (replaces_lost_owner(host, ring)) {
+        return (struct rf_not_ready){
+            "rebuilding",
+            "the node is streaming its data from the other replicas; stop no other node yet. "
+            "`ringfort cluster status` shows the progress, or what it waits for"};
+    }
+    if (state == RF_DATA_MISSING && is_other_owner_ready(host, ring)) {
+        return (struct rf_not_ready){
+            "rebuilding",
+            "the node is streaming missing data from the other replicas; stop no other node yet. "
+            "`ringfort repair status` on this node shows the progress, or what it waits for"};
+    }
+    /* An in-memory table may lose rows, so it does not keep the node out of service while an owner is down. */
+    if (atomic_load(&server->n_refilling) != 0 && !atomic_load(&server->refill_stalls) &&
+        !rf_shard_misses_owner(host->shard)) {
+        return (struct rf_not_ready){
+            "refilling",
+            "a table in memory is getting its rows back from the other replicas; stop no other node yet"};
+    }
+    return (struct rf_not_ready){NULL, NULL};
+}
+
 /* Why the node should get no requests: a word for programs and what to do for people; NULL when it is
  * ready. A node with a full disk is ready: it reads, deletes, and coordinates for the others. */
 struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
@@ -110,14 +188,8 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
             "this node reaches no other member, because it finds no addresses for their names; check "
             "its DNS. It goes on by itself when DNS answers"};
     }
-    /* A rolling restart must not take the next replica yet. While an owner is down, the rows cannot come. */
-    if (bad_clock(server).word == NULL && atomic_load(&server->n_refilling) != 0 &&
-        !atomic_load(&server->refill_stalls) && !rf_shard_misses_owner(host->shard)) {
-        return (struct rf_not_ready){
-            "refilling",
-            "a table in memory is getting its rows back from the other replicas; stop no other node yet"};
-    }
-    return bad_clock(server);
+    struct rf_not_ready clock = bad_clock(server);
+    return clock.word != NULL ? clock : missing_data(host, view->ring);
 }
 
 /* For which requests does some key lack replicas? Anybody may ask, and a large ring takes milliseconds for each table, so the last answer

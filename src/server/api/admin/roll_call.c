@@ -97,6 +97,14 @@ static void take_verdict(struct rf_roll_call *call, uint16_t from, struct rf_sli
     json_decref(verdict);
 }
 
+/* @param reason of /health/ready; may be NULL */
+static const char *describe_not_ready(const char *reason)
+{
+    return reason != NULL && strcmp(reason, "rebuilding") == 0
+               ? "is not ready, because it is rebuilding missing data"
+               : "is not ready";
+}
+
 static void go_on(struct rf_roll_call *call);
 
 static void on_verdict(void *user, uint64_t node, struct rf_slice body)
@@ -112,14 +120,17 @@ static void on_readiness(void *user, uint64_t node, struct rf_slice body)
     struct rf_roll_call *call = user;
     json_t              *answer = json_loadb((const char *)body.data, body.size, 0, NULL);
     bool                 is_ready = has_text(answer, "status", "ready");
+    const char          *why =
+        is_ready || body.size == 0
+                     ? "does not answer"
+                     : describe_not_ready(json_string_value(json_object_get(answer, "reason")));
     json_decref(answer);
     if (is_ready && rf_relay_get(call->host, node, rf_slice_str("/admin/v1/health"),
                                  rf_buf_slice(&call->credentials),
                                  (struct rf_relay_caller){on_verdict, call})) {
         return;
     }
-    note(&call->entries[rf_ring_by_node(call->ring, node)], RF_ABLE,
-         is_ready || body.size == 0 ? "does not answer" : "is not ready", NULL);
+    note(&call->entries[rf_ring_by_node(call->ring, node)], RF_ABLE, why, NULL);
     call->n_open--;
     go_on(call);
 }
@@ -127,8 +138,9 @@ static void on_readiness(void *user, uint64_t node, struct rf_slice body)
 static void ask_self(struct rf_roll_call *call, uint16_t m)
 {
     struct rf_buf body = {0};
-    if (rf_api_not_ready(call->host).word != NULL) {
-        note(&call->entries[m], RF_ABLE, "is not ready", NULL);
+    const char   *reason = rf_api_not_ready(call->host).word;
+    if (reason != NULL) {
+        note(&call->entries[m], RF_ABLE, describe_not_ready(reason), NULL);
     }
     rf_verdict_put_json(&body, NULL, call->host);
     take_verdict(call, m, rf_buf_slice(&body));
@@ -140,7 +152,8 @@ static void ask(struct rf_roll_call *call, uint16_t m)
     struct rf_shard *shard = call->host->shard;
     uint64_t         node = call->ring->members[m].node;
     uint16_t         now = rf_ring_by_node(rf_shard_view(shard)->ring, node);
-    if (rf_ring_is_former_id(call->ring, m)) {
+    /* After a lost disk, the former id has no data any more, and the new one has none yet. */
+    if (rf_ring_has_namesake(call->ring, m)) {
         note(&call->entries[m], RF_ABLE, "is getting the data of its lost disk again", NULL);
     } else if (node == rf_db_node(call->host->base.server->db)) {
         ask_self(call, m);

@@ -186,14 +186,15 @@ static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *hos
            (storage == RF_STORAGE_BEHIND ? BEHIND : 0);
 }
 
-/* A node that stops, or has a bad disk or clock, still knows the cluster, and the others report the same of it. */
+/* A node that stops, rebuilds, or has a bad disk or clock, still knows the cluster, and the others report the same of it. */
 struct rf_not_ready rf_verdict_cut_off(struct rf_shard_host *host)
 {
     struct rf_not_ready reason = rf_api_not_ready(host);
     const char         *word = reason.word == NULL ? "" : reason.word;
     bool                knows = rf_shard_view(host->shard) != NULL &&
                  (strcmp(word, "draining") == 0 || strcmp(word, "read_only") == 0 ||
-                  strcmp(word, "clock_offset") == 0 || strcmp(word, "refilling") == 0);
+                  strcmp(word, "clock_offset") == 0 || strcmp(word, "refilling") == 0 ||
+                  strcmp(word, "rebuilding") == 0);
     return knows ? (struct rf_not_ready){NULL, NULL} : reason;
 }
 
