@@ -87,6 +87,7 @@ def hosts_file(folder, names):
 def test_image(image, stack, scratch):
     """It does not run as root, and names a variable that is missing. The manual names all of them."""
     assert image.config["User"] == "7443:7443" and os.path.getsize(f"{image.path}/etc/ssl/certs/ca-certificates.crt")  # for S3
+    assert image.config["Healthcheck"]["StartPeriod"] >= 30 * 86400 * 10**9, "no rebuild outlasts it"
     node = Container(image, stack.enter_context(Network(1)).hosts[0], image.config["Cmd"], {}, [], scratch / "log")
     assert node.process.wait(60) == 2 and "RINGFORT_NODE" in node.log.read_text()
     variables = set(re.findall(r"\$\{(\w+)", (ROOT / "packaging/container.yaml").read_text()))
@@ -153,6 +154,9 @@ def test_chart():
     for selector in (budget["selector"]["matchLabels"], nodes["selector"], found["Service", "ringfort"]["spec"]["selector"]):
         assert selector and selector.items() <= pod["metadata"]["labels"].items()
     assert budget["maxUnavailable"] == 1 and nodes["publishNotReadyAddresses"]
+    container = pod["spec"]["containers"][0]
+    assert {container[f"{kind}Probe"]["httpGet"]["path"] for kind in ("startup", "liveness")} == {"/health/live"}, "no rebuild ends a pod"
+    assert container["readinessProbe"]["successThreshold"] > container["readinessProbe"]["failureThreshold"] + 1
     assert objects("--set", "replicas=5")["StatefulSet", "ringfort"]["spec"]["template"] == pod
     assert objects("--set", "config.log.level=debug")["StatefulSet", "ringfort"]["spec"]["template"] != pod
     assert "set image.repository" in render("--set", "cluster=prod", code=1)

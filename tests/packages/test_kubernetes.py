@@ -46,7 +46,7 @@ def api(module_scratch):
               "--service-account-issuer=test --service-account-key-file=key --service-account-signing-key-file=key "
               "--service-cluster-ip-range=10.0.0.0/24")
         until(is_ready, "the API server is ready")
-        start("kube-controller-manager --kubeconfig=config --controllers=statefulset,serviceaccount --leader-elect=false --secure-port=0")
+        start("kube-controller-manager --kubeconfig=config --controllers=statefulset,serviceaccount,disruption --leader-elect=false --secure-port=0")
         yield session
 
 
@@ -83,7 +83,7 @@ class Release:
         """The controller writes the status after it has acted."""
         def has_seen():
             one = self.stateful()
-            return one["status"]["observedGeneration"] == one["metadata"]["generation"] and one["status"].get("readyReplicas", 0) == ready
+            return one["status"].get("observedGeneration") == one["metadata"]["generation"] and one["status"].get("readyReplicas", 0) == ready
         until(lambda: has_seen() or len(self.replaced()) > 1, "the controller has acted")
 
 
@@ -104,6 +104,21 @@ def test_an_upgrade_never_takes_a_second_pod(api):
     for number in (2, 1):
         release.set_ready(number)
         until(lambda number=number: release.replaced() == list(range(number - 1, 3)), "the next pod is replaced")
+
+
+def test_no_pod_is_evicted_beside_one_that_is_not_ready(api):
+    """Draining a machine with local volumes takes the pod's disk, so it must wait for the rebuild of the previous pod."""
+    release = Release(api, "budget")
+
+    def evict(number):
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"ringfort-{number}"}}
+        return release.ask("POST", f"pods/ringfort-{number}/eviction?dryRun=All", json=eviction).status_code
+
+    until(lambda: evict(1) == 201, "the budget allows one eviction")
+    release.set_ready(0, False)
+    until(lambda: evict(1) == 429, "the budget allows none")
+    release.set_ready(0)
+    until(lambda: evict(1) == 201, "the budget allows one again")
 
 
 def test_a_stateful_set_of_the_chart_0_2(api, scratch):

@@ -1,4 +1,4 @@
-# With three copies of each key, a quorum survives the loss of one pod.
+# With three copies of each key, a quorum survives the loss of one pod. A pod that rebuilds its data is not ready, and counts as that one.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

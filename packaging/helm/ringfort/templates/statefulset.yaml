@@ -70,7 +70,7 @@ spec:
           ports:
             - {name: https, containerPort: 7443}
             - {name: peer, containerPort: 7444}
-          # A node may replay its log or convert its data for a long time before it listens.
+          # A node may replay its log or convert its data for a long time before it listens. It is live throughout a rebuild.
           startupProbe:
             httpGet: {path: /health/live, port: https, scheme: HTTPS}
             periodSeconds: 5
@@ -81,11 +81,15 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A rebuilding pod passes while a later pod is missing (ready.sh). The thresholds make it unready again before that pod is ready,
+          # so that the disruption budget allows no eviction in between.
           readinessProbe:
             exec:
               command: [sh, /etc/ringfort/config/ready.sh]
             periodSeconds: 5
             timeoutSeconds: 5
+            failureThreshold: 2
+            successThreshold: 4
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
