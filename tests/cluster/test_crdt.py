@@ -4,11 +4,13 @@ import contextlib
 import json
 import socket
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from harness.cluster import Cluster, until
+from harness.settings import SHORT_DEATH
 from harness.tables import make_table
 from harness.transfer import exported, run
 
@@ -188,3 +190,28 @@ def test_a_condition_is_refused_with_advice_that_works(tables):
     """Such a table gives no context."""
     said = run(tables, "put", "conditional", "1", "--table", "counter", "--if-none-match", "*", code=1).stderr
     assert "send the change without one" in said and "context" not in said
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("headers", [{}, {"Idempotency-Key": "k"}], ids=["plain", "idempotent"])
+def test_a_change_at_a_stale_replica_does_not_undo_a_delete(headers):
+    """The replica has missed the deletes, and gets them neither from hints nor from anti-entropy repair."""
+    writes = {"counter": ("{plugin: conflict-crdt, options: {type: counter}}", "100", "1"),
+              "map": ("{plugin: conflict-crdt, options: {type: map}}", '{"secret":1}', '{"name":2}'),
+              "people": ("{plugin: conflict-json-merge}", '{"secret":1}', '{"name":2}')}
+    with Cluster(3, {**SHORT_DEATH, "repair.hint_window": "1s", "repair.interval": "off"}) as cluster:
+        first, _, stale = cluster.nodes
+        for table, (plugin, old, _) in writes.items():
+            make_table(cluster, table, f"conflict: {plugin}")
+            change(first, table, "a", old, w=3)
+        stale.stop()
+        first.sees("n1", "n2")
+        for table in writes:
+            assert first.delete("a", table=table).ok
+        time.sleep(1.5)  # the hints expire
+        stale.start()
+        cluster.settle()
+        for table, (_, old, new) in writes.items():
+            assert stale.value("a", table=table) == old.encode()
+            until(lambda table=table, new=new: stale.request("PUT", f"/api/v1/tables/{table}/items/a", data=new, headers=headers).ok, "it takes writes")
+        assert {table: first.value("a", table=table, consistency="strong") for table in writes} == {table: one[2].encode() for table, one in writes.items()}

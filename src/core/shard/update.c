@@ -12,7 +12,7 @@
  * through several nodes at the same time meet there. When that owner fails meanwhile, a further request may store the
  * value again, which readers do not see. A counter would count twice. So its owners have agreed before which of them
  * performs the write (keyed.c); while that one is gone, further requests end as unknown.
- * GATHERING, for a delete without a context, which removes every such value, and for plugins that must see all values.
+ * GATHERING, for a delete without a context, which removes every such value, and for plugins that merge values.
  * For the plugin, the owner that performs the write must have them as well: INFORMING. */
 #include "base/hash.h"
 #include "core/shard/ask.h"
@@ -209,12 +209,16 @@ static bool has_all(const struct rf_slot *slot, const struct rf_replica *owner)
            owner->value_hash == rf_hash64(all->value, 0);
 }
 
+/* The row goes without the idempotency key. The owner would store a record of it, and then take the write for performed. */
 static void inform_owner(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *owner)
 {
+    struct rf_idem idem = slot->op.idem;
+    slot->op.idem = (struct rf_idem){0};
     slot->as.update.round = RF_UPDATE_INFORMING;
     slot->attempt++;
     owner->state = RF_REPLICA_ASKED;
     rf_ask_write(shard, slot, owner, &slot->joined.row, RF_APPLY_REPAIR);
+    slot->op.idem = idem;
 }
 
 /* The plugin must see all values: one owner gets them, and no other one is asked to perform the write. An owner that has
@@ -263,12 +267,22 @@ static bool waits_for_busy(struct rf_shard *shard, struct rf_slot *slot, struct 
     return true;
 }
 
+/* A merged value contains the performer's present one, so a performer that has missed a delete would bring that value back. A former
+ * owner begins with an empty set. A write with a weak quorum does not wait for the further replicas that this would need. */
+static bool must_see_deletes(const struct rf_slot *slot)
+{
+    return slot->table->performs_once && slot->op.kind == RF_CLIENT_PUT &&
+           !slot->as.update.asks_former_owner &&
+           rf_reach(slot->needed, rf_quorum(slot, informed_by));
+}
+
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
     bool blind = slot->op.kind == RF_CLIENT_DELETE && slot->op.context.size == 0;
+    slot->as.update.needs_all = slot->as.update.needs_all || must_see_deletes(slot);
     if (slot->op.versioning == RF_BY_KEY && !slot->as.update.recalled) {
         recall(shard, slot);
-    } else if (blind && !slot->as.update.gathered) {
+    } else if ((blind || slot->as.update.needs_all) && !slot->as.update.gathered) {
         gather(shard, slot);
     } else {
         ask_next(shard, slot);
