@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from harness.backups import backup, run
 from harness.cluster import BIN, Cluster, Node, attempt, each, until
-from harness.edge import make_cert
+from harness.edge import make_cert, start_fails
 from harness.mishaps import launch, wait_ready, wipe
 from harness.rights import Client, make_token, set_role
 from harness.settings import SHORT_DEATH
@@ -204,6 +204,20 @@ def test_a_cluster_of_one_node_needs_no_flag():
         take_snapshots(cluster)
         node.kill()
         restore(node)
+        start_watched((node,), clients)
+
+
+def test_the_file_of_the_restore():
+    """Format 1 stays readable, and a node does not start with a file that it cannot read."""
+    with Cluster(1) as cluster:
+        node, clients = cluster.nodes[0], grant(cluster)
+        node.kill()
+        file = node.dir / "data/restored.rights"
+        for text in ("", "format 1\nrestores \n", "format 2\nrestores 0\n"):
+            file.write_text(text)
+            code, said = start_fails(node.dir / "ringfort.yaml")
+            assert code != 0 and "restored.rights is unreadable" in said, said
+        file.write_text("format 1\nrestores 0\n")
         start_watched((node,), clients)
 
 
