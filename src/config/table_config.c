@@ -84,7 +84,7 @@ const struct rf_setting rf_table_settings[] = {
     {"hooks", RF_SET_SUBTREE, AT(hooks), 0, 0, "", NULL, START,
      "a list of plugins that get the changes of the table: {plugin, options, backlog, timeout}"},
     {"restored_from", RF_SET_NAMES, AT(restored_from), 0, 0, "", NULL, START,
-     "the tables of which this one is a copy, as `ringfort backup restore --as` records them. It is audited like them"},
+     "the tables of which this one is a copy, as a restore under another name records them. It is audited like them"},
     {"restoring", RF_SET_SUBTREE, AT(restoring_tree), 0, 0, "", NULL, START,
      "not for files: `ringfort backup restore` notes its progress here while it fills the table"},
 };
