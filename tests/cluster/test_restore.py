@@ -179,6 +179,29 @@ def test_rows_that_are_in_no_snapshot(step):
 
 
 @pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
+def test_write_quorum_has_left_between_the_snapshots(cluster):
+    """Only n1 and n2 had the rows, and were replaced after their successors had taken snapshots. The third owner has stayed, but had
+    missed the writes. The keys get an error instead of a 404."""
+    n1, _, n3 = cluster.nodes
+    n4, n5, n6 = spares(cluster, 3)
+    for node in (n3, n4, n5):
+        node.sees(*(one.name for one in cluster.nodes))
+        back_up(node)
+    n3.kill()
+    fill(n1)
+    change(cluster, "replace n1 n2 --with n4,n5")
+    until(lambda: n6.metric("ringfort_map_epoch") == n4.metric("ringfort_map_epoch") and n6.metric("ringfort_moving") == 0, "n6 has the new map")
+    back_up(n6)
+    for node in cluster.nodes[:2]:
+        node.kill()
+    n3.start()
+    restore_all([n3, n4, n5, n6])
+    until(lambda: served(n4) != 0 or "taken before and after a change of owners" in cluster.ask(n4, "repair", "status"), "n4 names the cause")
+    assert served(n4) == 0
+
+
+@pytest.mark.slow
 def test_rows_and_tables_that_only_the_last_snapshot_has(cluster):
     """n1 and n2 are a quorum, and took their snapshots before the rows were written and the second table was made."""
     n1, n2, n3 = cluster.nodes

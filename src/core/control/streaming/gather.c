@@ -68,15 +68,18 @@ static void count_snapshot(struct rf_control *control, uint64_t node, uint64_t l
     }
 }
 
-/* A range has no copy in any snapshot only if both is true of N members: its new owners took their snapshots before they had it,
- * and its former owners took theirs after they had deleted it, or have left. */
+/* An acknowledged row is on W owners, and may be missing on the others. So it is in no snapshot only if both is true of W members: its
+ * new owners took their snapshots before they had it, and its former owners took theirs after they had deleted it, or have left. */
 bool rf_gather_is_doubtful(const struct rf_control *control)
 {
     const struct rf_gathering *self = &control->rebuild.gathering;
     const struct rf_map       *map = &control->maps.map;
     struct rf_restored_table   own = own_snapshot(control);
-    uint32_t                   copies =
-        rf_view_table_by_id(control->view, control->rebuild.now.loss.table)->side[0].all.n;
+    const struct rf_table     *table =
+        rf_view_table_by_id(control->view, control->rebuild.now.loss.table);
+    uint32_t copies = table->side[0].write_quorum < table->side[0].all.n
+                          ? table->side[0].write_quorum
+                          : table->side[0].all.n;
     uint64_t n_gone = 0;
     for (uint32_t i = 0; i < map->n; i++) {
         n_gone += map->members[i].state == RF_MEMBER_LEFT;
