@@ -144,6 +144,8 @@ bool rf_message_check(const struct rf_message *message)
     case RF_MSG_RATE_ACK:
     case RF_MSG_RELEASE:
     case RF_MSG_RELEASE_ACK:
+    case RF_MSG_CHECKPOINT:
+    case RF_MSG_CHECKPOINT_ACK:
         return true;
     case RF_MSG_HELLO: /* for the host */
     case RF_MSG_REPORT:

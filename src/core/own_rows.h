@@ -9,6 +9,8 @@
 
 /* What the node knows of its cluster (core/control). */
 #define RF_KEY_CLUSTER "cluster"
+/* The newest checkpoints of this node and of the other members (core/control/gossip/rollback.h). */
+#define RF_KEY_CHECKPOINTS "checkpoints"
 
 /* A shard's clock ceiling, in the row's version. */
 #define RF_KEY_CEILING_SIZE 12u

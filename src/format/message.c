@@ -183,6 +183,8 @@ static void put_fields(uint8_t **to, const struct rf_message *message)
     case RF_MSG_RATE_ACK:
     case RF_MSG_RELEASE:
     case RF_MSG_RELEASE_ACK:
+    case RF_MSG_CHECKPOINT:
+    case RF_MSG_CHECKPOINT_ACK:
     case RF_MSG_REPORT:
     case RF_MSG_COLLECT:
     case RF_MSG_COLLECT_ACK:
@@ -535,6 +537,8 @@ static struct rf_result get_message(struct rf_reader *fields, struct rf_slice re
     case RF_MSG_RATE_ACK:
     case RF_MSG_RELEASE:
     case RF_MSG_RELEASE_ACK:
+    case RF_MSG_CHECKPOINT:
+    case RF_MSG_CHECKPOINT_ACK:
     case RF_MSG_REPORT:
     case RF_MSG_COLLECT:
     case RF_MSG_COLLECT_ACK:

@@ -50,6 +50,9 @@ enum rf_message_kind {
     RF_MSG_RELOAD = 50,  /* for the host, also its answer: server/host/plugin_reload.h */
     RF_MSG_COLLECT = 51, /* a report for a collector, which answers with those of others */
     RF_MSG_COLLECT_ACK = 52,
+    RF_MSG_CHECKPOINT =
+        53, /* which checkpoint of this node do you have? core/control/gossip/rollback.h */
+    RF_MSG_CHECKPOINT_ACK = 54,
 };
 
 /* Modes of a WRITE that stores no row: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL is asked. */

@@ -74,10 +74,12 @@ struct rf_view {
     uint64_t         epoch; /* of the last map that has changed owners: `layout` of struct rf_map */
     uint64_t         map_epoch; /* of the map itself */
     struct rf_ring
-            *ring; /* one reference; while owners change, it has the tokens before and after */
-    bool     has_completions; /* the map has RF_FEATURE_COMPLETIONS */
-    uint32_t n_departed;      /* members of the map that have LEFT */
-    uint32_t n_tables;
+        *ring; /* one reference; while owners change, it has the tokens before and after */
+    bool has_completions; /* the map has RF_FEATURE_COMPLETIONS */
+    /* This node's replica may lack writes that it has acknowledged, so it counts towards no quorum (rf_control_counts). */
+    bool             abstains;
+    uint32_t         n_departed; /* members of the map that have LEFT */
+    uint32_t         n_tables;
     struct rf_table *tables; /* sorted by name */
     uint32_t        *by_id;  /* their indexes by ascending id */
 };

@@ -261,8 +261,11 @@ void rf_sim_submit(struct rf_sim *sim, struct rf_sim_node *node, uint32_t shard,
     } else if (op->kind == RF_STORE_UPDATE) {
         rf_sim_begin_update(sim, node, op);
     } else if (op->kind == RF_STORE_APPLY && op->table == RF_TABLE_META &&
-               op->as.apply.row.value.size != 0) {
+               rf_slice_eq(op->as.apply.row.key, rf_slice_str(RF_KEY_CLUSTER))) {
         share_state(sim, &op->as.apply.row);
+    }
+    if (rf_control_is_write(op)) {
+        rf_control_note_writes(node->control);
     }
     bool at_once = rf_ok(rf_sim_store_submit(node->store, shard, op, &done));
     if (!at_once || done.status == RF_STORE_STORED) {
@@ -300,19 +303,33 @@ static void do_store(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mach
 
 /* ---- Effects ------------------------------------------------------------------------------ */
 
+/* Nodes share their views, so one that abstains needs a copy of its own. The caller gets a reference. */
+static struct rf_view *take_view(struct rf_sim *sim, const struct rf_sim_node *node)
+{
+    struct rf_view *shared = rf_sim_view_of(sim, node->control), *own = NULL;
+    if (rf_control_counts(node->control)) {
+        return rf_view_take(shared);
+    }
+    rf_assert(rf_ok(rf_control_view(node->control, shared->ring->seed, shared->tables,
+                                    shared->n_tables, NULL, &own)));
+    own->has_completions = shared->has_completions;
+    own->abstains = true;
+    return own;
+}
+
 static void publish(struct rf_sim *sim, struct rf_sim_node *node)
 {
     uint32_t control = sim->options.n_shards;
     if (sim->gossip_only) {
         return;
     }
-    struct rf_view *view = rf_sim_view_of(sim, node->control);
+    struct rf_view *view = take_view(sim, node);
     rf_sim_store_set_token_seed(node->store, view->ring->seed);
     for (uint32_t s = 0; s < control; s++) {
         struct rf_event event = {.kind = RF_EV_VIEW, .as.view = rf_view_take(view)};
         send_event(sim, node, control, s, &event);
     }
-    struct rf_event event = {.kind = RF_EV_VIEW, .as.view = rf_view_take(view)};
+    struct rf_event event = {.kind = RF_EV_VIEW, .as.view = view};
     rf_sim_push(sim, node, control, &event);
     if (node->open_at_us == UINT64_MAX) {
         node->open_at_us = sim->now_us + 2 * MAIL_DELAY_US;
@@ -605,12 +622,13 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
     });
 }
 
-static bool durable_meta(const struct rf_sim_node *node, const char *name, struct rf_row *ret_row)
+static enum rf_store_status durable_meta(const struct rf_sim_node *node, const char *name,
+                                         struct rf_row *ret_row)
 {
     struct rf_slice key = rf_slice_str(name);
-    return node->store != NULL &&
-           rf_sim_store_get(node->store, RF_TABLE_META, key, rf_ring_token(0, key), ret_row) ==
-               RF_STORE_FOUND;
+    return node->store == NULL
+               ? RF_STORE_ABSENT
+               : rf_sim_store_get(node->store, RF_TABLE_META, key, rf_ring_token(0, key), ret_row);
 }
 
 static struct rf_version own_version(void *node, const char *key)
@@ -646,7 +664,12 @@ static void start_control(struct rf_sim *sim, struct rf_sim_node *node)
     node->clock = (struct rf_clock_verdict){0};
     make_member(sim, node, &config.self);
     node->name_hash = rf_member_name_hash(config.self.name);
-    if (durable_meta(node, RF_KEY_CLUSTER, &state)) {
+    struct rf_row checkpoints = {0};
+    config.has_lost_all =
+        durable_meta(node, RF_KEY_CHECKPOINTS, &checkpoints) == RF_STORE_CANNOT_SAY;
+    config.checkpoints = checkpoints.value;
+    config.checkpoints_hlc = checkpoints.version.hlc;
+    if (durable_meta(node, RF_KEY_CLUSTER, &state) == RF_STORE_FOUND) {
         config.state = state.value;
         config.state_hlc = state.version.hlc;
     }
@@ -655,6 +678,7 @@ static void start_control(struct rf_sim *sim, struct rf_sim_node *node)
     }
     rf_assert(rf_ok(rf_control_new(&config, &node->control)));
     rf_blob_drop(state.blob);
+    rf_blob_drop(checkpoints.blob);
 }
 
 static void start_shards(struct rf_sim *sim, struct rf_sim_node *node)

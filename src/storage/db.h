@@ -139,7 +139,10 @@ struct rf_recovery {
     uint64_t adopted_files;   /* valid ones behind a manifest's bad tail */
     uint64_t lost_partitions; /* all rows of a table may be missing there (S31, D10) */
     uint64_t unclean_logs;    /* of shards: did not end in order (a crash) */
-    uint64_t memtable_peak;   /* most bytes that all memtables took at a time */
+    uint64_t torn_ends;       /* those of them that end in an unreadable group */
+    bool
+             has_lost_all; /* the directory is from a backup or lacks its log, so all rows were recorded as lost */
+    uint64_t memtable_peak; /* most bytes that all memtables took at a time */
 };
 struct rf_recovery rf_db_recovery(const struct rf_db *db);
 

@@ -11,6 +11,7 @@
 struct read_log {
     struct rf_wal_history history;
     uint64_t              last_segment;
+    bool                  torn_end;   /* its last segment ends in a torn group */
     bool                  torn_start; /* its last segment holds a torn group and nothing else */
 };
 
@@ -48,6 +49,7 @@ static bool note_segment(struct log_reader *reader, uint32_t shard, uint64_t seg
     found->damaged_segments += damaged;
     reader->damaged = reader->damaged || damaged;
     reader->logs[shard].last_segment = segment;
+    reader->logs[shard].torn_end = info->torn;
     reader->logs[shard].torn_start = info->torn && info->torn_at == 0;
     if (info->gap) {
         rf_old_log_mark_last(&reader->db->old_log, shard);
@@ -127,6 +129,7 @@ static struct rf_result end_histories(struct rf_db *db, struct log_reader *reade
         struct read_log *log = &reader->logs[s];
         rf_wal_history_end(&log->history);
         db->recovery.unclean_logs += log->history.met && !log->history.closed;
+        db->recovery.torn_ends += log->torn_end;
         if (log->torn_start) {
             rf_wal_segment_name(s, log->last_segment, name);
             snprintf(path, sizeof(path), "%s/%s", reader->dir, name);
@@ -231,6 +234,7 @@ static struct rf_result lose_doubted(struct rf_db *db)
     for (uint32_t p = 0; p < db->home.identity.n_partitions; p++) {
         RF_TRY(rf_partition_lose(db, p));
     }
+    db->recovery.has_lost_all = true;
     db->home.identity.doubt = false;
     return rf_identity_write(db->home.config.fs, db->home.config.dir, &db->home.identity);
 }

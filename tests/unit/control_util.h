@@ -23,6 +23,11 @@
 #define MACHINES (NODES + 1)
 #define QUEUE_MAX 256u
 
+struct kept_row {
+    uint8_t bytes[512];
+    size_t  size;
+};
+
 struct cluster {
     struct rf_control *controls[MACHINES]; /* NULL: the machine does not run */
     struct rf_time     now;
@@ -56,6 +61,7 @@ struct cluster {
     struct rf_store_done written[MACHINES];
     struct rf_blob      *stored[MACHINES]; /* the state that is durable */
     struct rf_blob      *storing[MACHINES];
+    struct kept_row      checkpoints[MACHINES]; /* the last row RF_KEY_CHECKPOINTS of each node */
     const char
         *refused[MACHINES]; /* the last reason why the cluster refuses the node; NULL: none */
     struct {
@@ -123,6 +129,16 @@ static inline struct rf_control_config config_of(uint32_t index, uint64_t genera
     return config;
 }
 
+/* As config_of, for a node that starts again with the checkpoints that it has stored. Without them it has been rolled back. */
+static inline struct rf_control_config config_after(const struct cluster *cluster, uint32_t index,
+                                                    uint64_t generation)
+{
+    struct rf_control_config config = config_of(index, generation);
+    config.checkpoints =
+        rf_slice(cluster->checkpoints[index].bytes, cluster->checkpoints[index].size);
+    return config;
+}
+
 /* The machine that the node dials, by the address that it knows for the member. */
 static inline uint32_t whereabouts(const struct rf_control *control, uint64_t node)
 {
@@ -146,6 +162,14 @@ static inline void post(struct cluster *cluster, uint32_t from, uint32_t to,
 
 static inline void carry_out(struct cluster *cluster, uint32_t node, struct rf_effect *effect)
 {
+    const struct rf_store_op *op = &effect->as.store;
+    if (effect->kind == RF_FX_STORE && op->kind == RF_STORE_APPLY && op->table == RF_TABLE_META &&
+        rf_slice_eq(op->as.apply.row.key, rf_slice_str(RF_KEY_CHECKPOINTS))) {
+        struct kept_row *kept = &cluster->checkpoints[node];
+        kept->size = op->as.apply.row.value.size;
+        assert_true(kept->size <= sizeof(kept->bytes));
+        memcpy(kept->bytes, op->as.apply.row.value.data, kept->size);
+    }
     if (cluster->host != NULL && (effect->kind == RF_FX_STORE || effect->kind == RF_FX_PUBLISH)) {
         cluster->host(cluster, node, effect);
         return;
@@ -372,7 +396,7 @@ static inline void start_from(struct cluster *cluster, uint32_t node, uint32_t f
         members[i] = *rf_control_member(cluster->controls[from], i);
     }
     rf_cluster_state_encode(&buf, &known);
-    struct rf_control_config config = config_of(node, generation);
+    struct rf_control_config config = config_after(cluster, node, generation);
     config.state = rf_buf_slice(&buf);
     config.began_us = began_us;
     struct rf_control *before = cluster->controls[node];

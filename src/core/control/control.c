@@ -74,7 +74,9 @@ struct rf_result rf_control_new(const struct rf_control_config *config,
     control->config = *config;
     control->config.state = rf_slice(NULL, 0);
     rf_twin_set_generation(control, config->self.generation);
+    control->config.checkpoints = rf_slice(NULL, 0);
     control->state.hlc = config->state_hlc;
+    control->checkpoints.hlc = config->checkpoints_hlc;
     control->detector_at = RF_NO_MEMBER;
     control->rng.state = config->rng_seed;
     control->forming.question = rf_rng_next(&control->rng) << 8 | RF_CONTROL_SHARD;
@@ -102,6 +104,11 @@ struct rf_result rf_control_new(const struct rf_control_config *config,
         }
         control->members.changed = control->cluster != 0;
         control->members.unsaved = control->members.changed;
+    }
+    struct rf_result loaded = rf_rollback_load(control, config->checkpoints);
+    if (!rf_ok(loaded)) {
+        rf_control_free(control);
+        return loaded;
     }
     *ret_control = control;
     return rf_result(RF_OK);
@@ -175,6 +182,26 @@ static void on_map(struct rf_control *control, const struct rf_message *message)
     }
 }
 
+/* A node whose directory is not confirmed gives no rows to repair or streaming. The other side asks again. */
+static void on_compare(struct rf_control *control, const struct rf_message *message)
+{
+    bool is_question = message->kind == RF_MSG_COMPARE || message->kind == RF_MSG_ROWS;
+    rf_witness_message(control, message);
+    if (is_question && !rf_rollback_is_confirmed(control)) {
+        rf_compare_stranger(control, message);
+    } else {
+        rf_repair_message(control, message, rf_rebuild_misses_rows(control));
+    }
+}
+
+static void on_checkpoint(struct rf_control *control, const struct rf_message *message)
+{
+    uint64_t epoch = rf_rollback_message(control, message);
+    if (epoch != 0) {
+        rf_maps_note(control, message->from, epoch);
+    }
+}
+
 static void dispatch(struct rf_control *control, const struct rf_message *message)
 {
     switch (message->kind) {
@@ -201,8 +228,7 @@ static void dispatch(struct rf_control *control, const struct rf_message *messag
     case RF_MSG_COMPARE_ACK:
     case RF_MSG_ROWS:
     case RF_MSG_ROWS_ACK:
-        rf_witness_message(control, message);
-        rf_repair_message(control, message, rf_rebuild_misses_rows(control));
+        on_compare(control, message);
         break;
     case RF_MSG_MAP:
     case RF_MSG_MAP_ACK:
@@ -214,8 +240,14 @@ static void dispatch(struct rf_control *control, const struct rf_message *messag
         break;
     case RF_MSG_RELEASE:
     case RF_MSG_RELEASE_ACK:
-    case RF_MSG_UNKNOWN_KIND:
         rf_releases_message(control, message);
+        break;
+    case RF_MSG_CHECKPOINT:
+    case RF_MSG_CHECKPOINT_ACK:
+        on_checkpoint(control, message);
+        break;
+    case RF_MSG_UNKNOWN_KIND:
+        (rf_rollback_is_answer(message) ? on_checkpoint : rf_releases_message)(control, message);
         break;
     case RF_MSG_HELLO:
     case RF_MSG_REPORT:
@@ -249,7 +281,10 @@ static void on_message(struct rf_control *control, const struct rf_message *mess
         rf_calls_note_stranger(control, message);
         return;
     }
-    rf_clock_poll_note(control, message);
+    /* The sender's host answers unknown kinds, without its time. */
+    if (message->kind != RF_MSG_UNKNOWN_KIND) {
+        rf_clock_poll_note(control, message);
+    }
     dispatch(control, message);
 }
 
@@ -278,6 +313,7 @@ static void on_repair_command(struct rf_control *control, const struct rf_event 
         rf_repair_command(control, event);
         return;
     }
+    rf_rollback_accept(control);
     if (rf_rebuild_accept(control, event->as.repair.table) || control->move.n_tables != 0) {
         rf_witness_accept(control);
     }
@@ -320,7 +356,7 @@ static void round_if_due(struct rf_control *control)
         return;
     }
     control->next_round_us = control->now.mono_us + control->config.gossip_interval_us;
-    if (control->clock_watch.verdict.state == RF_CLOCK_UNKNOWN || control->twin.unconfirmed) {
+    if (control->clock_watch.verdict.state == RF_CLOCK_UNKNOWN || control->twin.is_starting) {
         control->next_round_us =
             control->now.mono_us +
             hurried_interval_us(control); /* sooner: clients wait for an exchange */
@@ -373,6 +409,9 @@ static void send_news(struct rf_control *control)
             if (effect->as.up) {
                 rf_handoff_alive(control, entry);
             }
+            if (!entry->alive) {
+                rf_rollback_lost_contact(control, effect->node);
+            }
             rf_repair_alive(control, effect->node, effect->as.up);
         }
         if ((news[i] & RF_NEWS_STORAGE) != 0) {
@@ -385,10 +424,10 @@ static void send_news(struct rf_control *control)
     }
 }
 
-static uint64_t next_wake_us(const struct rf_control *control)
+static uint64_t parts_wake_us(const struct rf_control *control)
 {
     uint64_t handoff_us = control->cluster != 0 ? control->handoff.due_us : UINT64_MAX;
-    bool     has_news = control->members.n_news != 0 && !control->twin.unconfirmed;
+    bool     has_news = control->members.n_news != 0 && !control->twin.is_starting;
     if (has_news || control->detector_at != RF_NO_MEMBER) {
         return control->now.mono_us;
     }
@@ -396,7 +435,7 @@ static uint64_t next_wake_us(const struct rf_control *control)
         (control->twin.silent || control->twin.due_us < control->next_round_us)) {
         return control->twin.due_us;
     }
-    if (control->twin.unconfirmed) {
+    if (control->twin.is_starting) {
         return control->next_round_us;
     }
     uint64_t repair_us = rf_repair_wake_us(control);
@@ -412,6 +451,12 @@ static uint64_t next_wake_us(const struct rf_control *control)
     return handoff_us < control->next_round_us ? handoff_us : control->next_round_us;
 }
 
+static uint64_t next_wake_us(const struct rf_control *control)
+{
+    uint64_t parts_us = parts_wake_us(control), rollback_us = rf_rollback_wake_us(control);
+    return control->twin.ended ? UINT64_MAX : parts_us < rollback_us ? parts_us : rollback_us;
+}
+
 /* What is due whether or not something came in. */
 static void go_on(struct rf_control *control)
 {
@@ -420,6 +465,10 @@ static void go_on(struct rf_control *control)
     if (control->twin.ended) {
         return;
     }
+    rf_rollback_run(control);
+    rf_state_run_checkpoints(control);
+    rf_twin_end_start(control, rf_rollback_is_confirmed(control),
+                      rf_rollback_is_confirming(control));
     rf_clock_poll_judge(
         control); /* before the first view, without which the shards serve nothing */
     round_if_due(control);
@@ -431,8 +480,12 @@ static void go_on(struct rf_control *control)
     }
     rf_proposals_run(control);
     rf_upkeep_run(control);
-    if (control->members.changed && control->maps.map.epoch != 0) {
+    rf_catch_up_run(control);
+    bool counts = rf_control_counts(control);
+    if ((control->members.changed || counts != control->rollback.counts) &&
+        control->maps.map.epoch != 0) {
         control->members.changed = false;
+        control->rollback.counts = counts;
         rf_effect_add(control->out, RF_FX_PUBLISH);
         control->confirms.published = control->maps.map.epoch;
     }
@@ -480,6 +533,7 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
             rf_repair_link_broke(control, events[i].as.peer.node);
             rf_reach_doubt(control, events[i].as.peer.node);
             rf_calls_link_broke(control, events[i].as.peer.node);
+            rf_rollback_lost_contact(control, events[i].as.peer.node);
         } else if (events[i].kind == RF_EV_STORAGE) {
             on_storage(control, events[i].as.peer.storage);
         } else if (events[i].kind == RF_EV_SEED) {
@@ -503,7 +557,7 @@ struct rf_result rf_control_step(struct rf_control *control, const struct rf_eve
     if (!control->twin.ended) {
         go_on(control);
     }
-    ret_effects->wake_at_us = control->twin.ended ? UINT64_MAX : next_wake_us(control);
+    ret_effects->wake_at_us = next_wake_us(control);
     control->out = NULL;
     return rf_result(ret_effects->consumed < n_events ? RF_MORE : RF_OK);
 }

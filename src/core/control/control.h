@@ -63,6 +63,11 @@ struct rf_control_config {
     uint64_t        secret_check;      /* equal on nodes with the same hash secret */
     struct rf_slice state;     /* encoded rf_cluster_state of the last run; empty at first start */
     uint64_t        state_hlc; /* no stored row of the state is newer; 0: there is none */
+    struct rf_slice checkpoints; /* as `state` and `state_hlc`, for RF_KEY_CHECKPOINTS */
+    uint64_t        checkpoints_hlc;
+    bool has_lost_all; /* this start has recorded all rows as lost, and with them the checkpoints */
+    bool is_copy;      /* the files of the data directory are not those that its last run wrote */
+    bool may_lack_writes; /* the end of the log may have lost acknowledged writes */
     bool
         restored; /* the data directory was made from snapshots (core/control/streaming/gather.h) */
     struct rf_slice restored_tables; /* format/restored.h; borrowed for the machine's life */
@@ -80,6 +85,23 @@ void                        rf_control_free(struct rf_control *control);
 RF_CHECKED struct rf_result rf_control_step(struct rf_control     *control,
                                             const struct rf_event *events, uint32_t n_events,
                                             struct rf_effects *ret_effects);
+
+/* Have enough members confirmed that the data directory is not from a backup (gossip/rollback.h)? */
+bool rf_control_is_confirmed(const struct rf_control *control);
+/* Does this node's replica count towards quorums? RF_FX_PUBLISH follows each change, and the host puts it into the view. */
+bool rf_control_counts(const struct rf_control *control);
+/* The store has got an operation for which rf_control_is_write holds. The next step takes notice. */
+void rf_control_note_writes(struct rf_control *control);
+/* Would it matter if a rollback of the data directory undid this operation? */
+static inline bool rf_control_is_write(const struct rf_store_op *op)
+{
+    return op->table != RF_TABLE_META &&
+           (op->kind == RF_STORE_APPLY || op->kind == RF_STORE_UPDATE ||
+            op->kind == RF_STORE_INGEST || op->kind == RF_STORE_PREPARE ||
+            op->kind == RF_STORE_ACCEPT);
+}
+/* The node is about to stop, so its next steps make a last checkpoint. Returns whether the witnesses that answer have it. */
+bool rf_control_prepare_stop(struct rf_control *control);
 
 /* 0 until the node is part of a cluster. The ring's hash seed derives from it. */
 uint64_t rf_control_cluster(const struct rf_control *control);

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "core/control/topology/admission.h"
 #include "core/control/topology/calls.h"
+#include "core/control/repair/catch_up.h"
 #include "core/control/gossip/clock_poll.h"
 #include "core/control/gossip/clock_watch.h"
 #include "core/control/topology/confirm.h"
@@ -26,6 +27,7 @@
 #include "core/control/streaming/rebuild.h"
 #include "core/control/topology/releases.h"
 #include "core/control/repair/repair.h"
+#include "core/control/gossip/rollback.h"
 #include "core/control/topology/split.h"
 #include "core/control/gossip/twin.h"
 #include "core/control/topology/upkeep.h"
@@ -36,7 +38,7 @@
 
 #define RF_CONTROL_MAGIC 0x4354524cu
 
-/* The state is written as a whole, one write at a time. Writes have numbers: what changes now is durable when the write
+/* A row of the node's own state is written as a whole, one write at a time. Writes have numbers: what changes now is durable when the write
  * that begins next is. */
 struct rf_state {
     uint64_t hlc;     /* of the row written last */
@@ -57,12 +59,14 @@ struct rf_control {
     uint64_t                 next_round_us;
     uint32_t                 detector_at; /* entry where its round goes on; RF_NO_MEMBER: done */
     uint8_t                  storage;     /* enum rf_storage_state of this node */
-    struct rf_state          state;
+    struct rf_state          state;       /* RF_KEY_CLUSTER */
+    struct rf_state          checkpoints; /* RF_KEY_CHECKPOINTS */
     struct rf_control_stats  stats;
     struct rf_commands       commands;
     struct rf_releases       releases;
     struct rf_upkeep         upkeep;
     struct rf_witness        witness;
+    struct rf_catch_up       catch_up;
     struct rf_reach          reach;
     struct rf_calls          calls;
     struct rf_split          split;
@@ -82,6 +86,7 @@ struct rf_control {
     struct rf_rebuild     rebuild;
     struct rf_move        move;
     struct rf_twin        twin;
+    struct rf_rollback    rollback;
     struct rf_repair      repair;
     struct rf_forming     forming;
 };
@@ -117,6 +122,8 @@ struct rf_message *rf_control_answer(struct rf_control *control, const struct rf
 RF_CHECKED struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state);
 /* Begins to write the state if it has changed. */
 void rf_state_run(struct rf_control *control);
+/* The same for the checkpoints. */
+void rf_state_run_checkpoints(struct rf_control *control);
 /* An entry of a member has changed. That is written with the next change of the map or of a vote, or after a while: when a rack returns,
  * every node of a large cluster would write all members again for each node of the rack. */
 void rf_state_save_members(struct rf_control *control);

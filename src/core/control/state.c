@@ -1,5 +1,5 @@
-/* The durable state: which cluster this is, its map, this node's vote on the next one, and the members (RF_TABLE_META,
- * src/format/doc/row.md). */
+/* The durable state: which cluster this is, its map, this node's vote on the next one, and the members. A second row
+ * has the checkpoints, which change far more often (RF_TABLE_META, src/format/doc/row.md). */
 #include "base/mem.h"
 #include "core/control/machine.h"
 #include "format/cluster_state.h"
@@ -192,13 +192,21 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
 
 /* ---- Writes --------------------------------------------------------------------------------- */
 
+/* The rows that the machine stores, by the index in the tags of their writes. */
+enum row { ROW_CLUSTER, ROW_CHECKPOINTS };
+
+static struct rf_state *state_of(struct rf_control *control, enum row row)
+{
+    return row == ROW_CLUSTER ? &control->state : &control->checkpoints;
+}
+
 /* Every state goes above the one before, also when the wall clock was set back: the store keeps the
  * newest version, and after a restart the node would have a former state. */
-static uint64_t next_state_hlc(struct rf_control *control)
+static uint64_t next_state_hlc(const struct rf_control *control, struct rf_state *state)
 {
     uint64_t hlc = rf_hlc_make(control->now.wall_ms, 0);
-    control->state.hlc = hlc > control->state.hlc ? hlc : control->state.hlc + 1;
-    return control->state.hlc;
+    state->hlc = hlc > state->hlc ? hlc : state->hlc + 1;
+    return state->hlc;
 }
 
 void rf_state_save_members(struct rf_control *control)
@@ -211,92 +219,129 @@ void rf_state_save_members(struct rf_control *control)
 }
 
 /* Names the last write: a completion of an earlier one says nothing of it. */
-static uint64_t state_tag(const struct rf_control *control)
+static uint64_t state_tag(const struct rf_state *state, enum row row)
 {
-    rf_assert(control->state.begun != 0);
+    rf_assert(state->begun != 0);
     return rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD,
                                      .purpose = RF_ID_STATE,
-                                     .generation = (uint32_t)control->state.begun});
+                                     .index = (uint16_t)row,
+                                     .generation = (uint32_t)state->begun});
 }
 
 /* The next write begins after a while. */
-static void write_failed(struct rf_control *control)
+static void write_failed(struct rf_control *control, enum row row)
 {
-    rf_assert(control->state.writing);
-    control->state.writing = false;
-    control->state.changed = true;
-    if (rf_maps_not_stored(control)) {
+    struct rf_state *state = state_of(control, row);
+    rf_assert(state->writing);
+    state->writing = false;
+    state->changed = true;
+    if (row == ROW_CLUSTER && rf_maps_not_stored(control)) {
         rf_agree_map(control);
     }
 }
 
-void rf_state_run(struct rf_control *control)
+/* Returns the key of the row, followed by its value. NULL without memory. */
+static struct rf_blob *encode_row(const struct rf_control *control, enum row row,
+                                  struct rf_slice key)
 {
-    struct rf_state *state = &control->state;
+    struct rf_buf encoded = {0};
+    (void)rf_buf_reserve(&encoded, (size_t)MEMBER_BYTES * (control->members.n + 1));
+    rf_blob_begin(&encoded);
+    rf_buf_append_slice(&encoded, key);
+    if (row == ROW_CLUSTER) {
+        rf_assert(rf_maps_newest(control)->epoch != 0);
+        encode_state(control, &encoded);
+    } else {
+        rf_rollback_encode(control, &encoded);
+    }
+    return rf_blob_end(&encoded);
+}
+
+/* Returns whether a write has begun. */
+static bool write_if_changed(struct rf_control *control, enum row row)
+{
+    struct rf_state *state = state_of(control, row);
     rf_assert(!state->writing || state->began_us <= control->now.mono_us);
     if (state->writing && control->now.mono_us >= state->began_us + LOST_US) {
-        write_failed(control); /* a host without memory loses completions */
+        write_failed(control, row); /* a host without memory loses completions */
     }
     if (!state->changed || state->writing || control->now.mono_us < state->retry_us ||
         control->cluster == 0) {
-        return;
+        return false;
     }
     rf_assert(state->done <= state->begun);
-    rf_assert(rf_maps_newest(control)->epoch != 0);
-    struct rf_buf encoded = {0};
-    size_t        key_size = sizeof(RF_KEY_CLUSTER) - 1;
-    (void)rf_buf_reserve(&encoded, (size_t)MEMBER_BYTES * (control->members.n + 1));
-    rf_blob_begin(&encoded);
-    rf_buf_append(&encoded, RF_KEY_CLUSTER, key_size);
-    encode_state(control, &encoded);
-    struct rf_blob *blob = rf_blob_end(&encoded);
+    struct rf_slice key = rf_slice_str(row == ROW_CLUSTER ? RF_KEY_CLUSTER : RF_KEY_CHECKPOINTS);
+    struct rf_blob *blob = encode_row(control, row, key);
     state->retry_us = control->now.mono_us + RETRY_US;
-    if (blob != NULL) {
-        state->begun++;
-        state->writing = true;
-        state->began_us = control->now.mono_us;
+    if (blob == NULL) {
+        return false;
+    }
+    state->begun++;
+    state->writing = true;
+    state->began_us = control->now.mono_us;
+    state->changed = false;
+    rf_effect_add(control->out, RF_FX_STORE)->as.store = (struct rf_store_op){
+        .kind = RF_STORE_APPLY,
+        .tag = state_tag(state, row),
+        .table = RF_TABLE_META,
+        .token = rf_ring_token(0, key),
+        .as.apply.mode = RF_APPLY_MERGE,
+        .as.apply.row = {.version = {next_state_hlc(control, state), 1},
+                         .key = rf_slice(blob->data, key.size),
+                         .value = rf_slice(blob->data + key.size, blob->size - key.size),
+                         .blob = blob},
+    };
+    return true;
+}
+
+void rf_state_run(struct rf_control *control)
+{
+    if (write_if_changed(control, ROW_CLUSTER)) {
         control->members.unsaved = false;
-        state->changed = false;
-        struct rf_effect *effect = rf_effect_add(control->out, RF_FX_STORE);
-        struct rf_slice   key = rf_slice(blob->data, key_size);
-        effect->as.store = (struct rf_store_op){
-            .kind = RF_STORE_APPLY,
-            .tag = state_tag(control),
-            .table = RF_TABLE_META,
-            .token = rf_ring_token(0, key),
-            .as.apply.mode = RF_APPLY_MERGE,
-            .as.apply.row = {.version = {next_state_hlc(control), 1},
-                             .key = key,
-                             .value = rf_slice(blob->data + key_size, blob->size - key_size),
-                             .blob = blob},
-        };
+    }
+}
+
+void rf_state_run_checkpoints(struct rf_control *control)
+{
+    if (write_if_changed(control, ROW_CHECKPOINTS)) {
+        control->rollback.is_unsaved = false;
     }
 }
 
 void rf_state_stored(struct rf_control *control, const struct rf_store_done *done)
 {
-    struct rf_state *state = &control->state;
-    if (!state->writing || done->tag != state_tag(control)) {
+    enum row row = rf_id_unpack(done->tag).index == ROW_CLUSTER ? ROW_CLUSTER : ROW_CHECKPOINTS;
+    struct rf_state *state = state_of(control, row);
+    if (!state->writing || done->tag != state_tag(state, row)) {
         return; /* of a machine that ran here before, or it counted as lost */
     }
     if (done->status != RF_STORE_STORED) {
-        write_failed(control);
+        write_failed(control, row);
         return;
     }
     state->writing = false;
     state->retry_us = 0;
     rf_assert(state->done < state->begun);
     state->done = state->begun;
+    if (row != ROW_CLUSTER) {
+        return;
+    }
     if (rf_maps_stored(control, state->done)) {
         rf_agree_map(control);
     }
     rf_agree_stored(control, state->done);
 }
 
-uint64_t rf_state_wake_us(const struct rf_control *control)
+static uint64_t wake_us_of(const struct rf_control *control, const struct rf_state *state)
 {
-    const struct rf_state *state = &control->state;
     return state->writing                            ? state->began_us + LOST_US
            : state->changed && control->cluster != 0 ? state->retry_us
                                                      : UINT64_MAX;
+}
+
+uint64_t rf_state_wake_us(const struct rf_control *control)
+{
+    uint64_t cluster_us = wake_us_of(control, &control->state);
+    uint64_t checkpoints_us = wake_us_of(control, &control->checkpoints);
+    return cluster_us < checkpoints_us ? cluster_us : checkpoints_us;
 }

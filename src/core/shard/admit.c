@@ -1,4 +1,5 @@
 /* A client's request gets a slot and is started, or is refused. */
+#include "core/shard/ask.h"
 #include "core/shard/requests.h"
 
 #define ABSENT_REPORT_US 100000u
@@ -181,6 +182,11 @@ static enum rf_rc fill_replicas(struct rf_shard *shard, struct rf_slot *slot)
         const struct rf_peer *peer = &shard->peers.list[replica->member];
         bool                  passes = rf_circuit_passes(&peer->circuit, shard->now.mono_us);
         replica->state = peer->dead || !passes ? RF_REPLICA_DOWN : RF_REPLICA_UNASKED;
+        /* Without any other replica the request fails at once, instead of waiting for this one to be confirmed. */
+        if (replica->node == shard->config.node && rf_ask_abstains(shard, slot) &&
+            rf_ask_is_alone(shard, slot)) {
+            replica->state = RF_REPLICA_DOWN;
+        }
         if (!peer->dead && !passes) {
             rf_count(&silent, replica);
         }

@@ -23,6 +23,33 @@ static struct rf_message *send(struct rf_shard *shard, const struct rf_slot *slo
     return message;
 }
 
+bool rf_ask_is_alone(const struct rf_shard *shard, const struct rf_slot *slot)
+{
+    for (uint32_t r = 0; r < slot->n; r++) {
+        const struct rf_peer *peer = rf_peer_of_replica(shard, &slot->replicas[r]);
+        if (slot->replicas[r].node != shard->config.node && peer != NULL && !peer->dead &&
+            !peer->broken) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool rf_ask_abstains(const struct rf_shard *shard, const struct rf_slot *slot)
+{
+    const struct rf_client_op *op = &slot->op;
+    if (!rf_ask_abstains_in(shard, slot->table)) {
+        return false;
+    }
+    if (op->kind == RF_CLIENT_LIST) {
+        return !op->list.is_eventual && !(op->list.may_degrade && rf_ask_is_alone(shard, slot));
+    }
+    return slot->needed.in[0] > 1 || slot->needed.in[1] > 1 ||
+           (op->kind == RF_CLIENT_GET && op->strong);
+}
+
+/* While this node abstains, the operation gets a layout that its store refuses. The request then goes on without this replica, or
+ * starts again, exactly as if another node had refused it. */
 static struct rf_store_op *store(struct rf_shard *shard, const struct rf_slot *slot,
                                  enum rf_store_kind kind)
 {
@@ -30,7 +57,7 @@ static struct rf_store_op *store(struct rf_shard *shard, const struct rf_slot *s
     op->kind = kind;
     op->tag = rf_slot_id(shard, slot);
     op->table = slot->table->id;
-    op->layout = slot->table->layout;
+    op->layout = rf_ask_abstains(shard, slot) ? ~slot->table->layout : slot->table->layout;
     op->token = slot->token;
     return op;
 }

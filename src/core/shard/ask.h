@@ -29,4 +29,15 @@ void rf_ask_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t holder, 
  * replica. It borrows the completion's blob. */
 struct rf_answer rf_answer_of_store(const struct rf_store_done *done);
 
+/* Does this node's replica stay out of the table's quorums (`abstains` of struct rf_view)? The only replica of a key never does. */
+static inline bool rf_ask_abstains_in(const struct rf_shard *shard, const struct rf_table *table)
+{
+    return shard->view->abstains && (table->side[0].n_serving > 1 || table->side[1].n_serving > 1);
+}
+
+/* Must it stay out of this request? It still serves eventual reads and listings, and writes for which one replica is enough. */
+bool rf_ask_abstains(const struct rf_shard *shard, const struct rf_slot *slot);
+/* Is every other replica of the request dead, or is the link to it broken? */
+bool rf_ask_is_alone(const struct rf_shard *shard, const struct rf_slot *slot);
+
 #endif

@@ -386,6 +386,15 @@ static enum age judge_age(struct rf_shard *shard, const struct rf_table *table,
                                                                                    : AGE_REFUSED;
 }
 
+/* Would the answer count towards a quorum, although this replica abstains? Hints and eventual reads need none. */
+static bool must_abstain(const struct rf_shard *shard, const struct rf_table *table,
+                         const struct rf_message *message)
+{
+    return table != NULL && rf_ask_abstains_in(shard, table) && message->kind != RF_MSG_HINT &&
+           !(message->kind == RF_MSG_WRITE && message->mode == RF_WRITE_HINTED) &&
+           !(message->kind == RF_MSG_READ && message->mode == RF_READ_EVENTUAL);
+}
+
 /* Refuses the request, and returns true, if the sender has another layout or its stamp is too far ahead of this node's
  * clock. */
 static bool is_at_odds(struct rf_shard *shard, const struct rf_table *table,
@@ -450,6 +459,7 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
     if (member && is_at_odds(shard, table, message)) {
         return;
     }
+    member = member && !must_abstain(shard, table, message);
     bool busy = !has_free_service(shard);
     bool valid = member && rf_message_check(message) && !busy && is_valid(shard, table, message);
     enum age age = valid ? judge_age(shard, table, message) : AGE_FINE;
@@ -461,7 +471,7 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
     if (op != NULL) {
         serve(shard, message, age, op);
     } else {
-        /* `member` is false when the sender is joining or has just left, or when this node is starting and has no view yet.
+        /* `member` is false when the sender is joining or has just left, or when this node is starting and has no view yet or abstains.
          * DIFFERS lets the sender start again with the newest map. */
         answer(shard, message->link, message->request_id, ack_of(message->kind),
                !member         ? RF_STORE_DIFFERS

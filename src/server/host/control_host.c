@@ -16,6 +16,7 @@
 #include "plugins/call/quarantine.h"
 #include "io/resolver.h"
 #include "server/host/apply_map.h"
+#include "server/host/directory_check.h"
 #include "server/host/shard_host.h"
 #include "server/host/rates.h"
 #include "server/host/releases.h"
@@ -203,6 +204,7 @@ static void publish(struct rf_control_host *host)
         return;
     }
     rf_assert(view->n_tables == host->n_tables);
+    view->abstains = !rf_control_counts(host->control);
     if (host->view == NULL) {
         rf_reports_begin(host);
         rf_plugin_reload_begin(host);
@@ -509,6 +511,7 @@ static void log_forgotten(struct rf_control_host *host)
 static void run_machine(struct rf_control_host *host)
 {
     watch_storage(host);
+    rf_directory_check_writes(host);
     struct rf_effects effects = {.list = host->effects, .max = EFFECTS_MAX};
     do {
         enum rf_rc rc =
@@ -530,6 +533,7 @@ static void run_machine(struct rf_control_host *host)
     atomic_store(&host->hints_failed, stats.hints_failed);
     atomic_store(&host->hints_damaged, stats.hints_damaged);
     log_damaged_hints(host, stats.hints_damaged);
+    rf_directory_check_watch(host);
     watch_rival(host);
     watch_split(host);
     watch_partitions(host);
@@ -784,6 +788,7 @@ static struct rf_result make_machine(struct rf_control_host *host)
     snprintf(control.self.client_addr, sizeof(control.self.client_addr), "%s",
              config->advertise.client);
     rf_seed_names_init(host, &control);
+    RF_TRY(rf_directory_check_init(host, &control));
     RF_TRY(rf_db_meta(server->db, RF_KEY_CLUSTER, &state));
     control.state = state.value;
     control.state_hlc = state.hlc;

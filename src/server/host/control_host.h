@@ -36,7 +36,11 @@ struct rf_control_host {
     bool            accepting_over; /* the shards accept no clients any more */
     uint64_t drain_at_us; /* when the shards stop accepting: limits.drain_delay after the signal */
     uint64_t stop_at_us;
-    enum rf_storage_state storage;      /* of this node, in the last event to the machine */
+    uint64_t checkpoint_until_us;  /* a stop waits until then for the last checkpoint; 0: not yet */
+    bool     is_copy;              /* the data directory is a copy, and is not confirmed yet */
+    bool     has_origin;           /* this run has written the file RF_ORIGIN_FILE */
+    const char *why_abstaining;    /* as logged last; NULL: the replica counts towards quorums */
+    enum rf_storage_state storage; /* of this node, in the last event to the machine */
     char                  refused[256]; /* why the cluster refuses this node, as logged last */
     struct rf_buf         addresses;    /* char * each: those that links were dialed to, and keep */
     uint64_t              release_news; /* host/releases.c: what the shards have got */

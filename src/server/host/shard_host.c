@@ -149,6 +149,9 @@ static void submit_now(struct rf_shard_host *host, struct rf_store_op *op)
     if (rf_id_unpack(op->tag).machine != RF_CONTROL_SHARD) {
         host->background.used_until_us = rf_loop_now(&host->base.loop).mono_us + RF_USED_US;
     }
+    if (!atomic_load_explicit(&host->has_writes, memory_order_relaxed) && rf_control_is_write(op)) {
+        atomic_store_explicit(&host->has_writes, true, memory_order_relaxed);
+    }
     if (op->kind == RF_STORE_APPLY) {
         op->as.apply.item = item_hash_of(host, op);
     }

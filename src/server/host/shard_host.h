@@ -79,6 +79,7 @@ struct rf_shard_host {
     struct rf_links     peers;
     bool                drained;    /* serves no clients any more */
     _Atomic uint8_t     data_state; /* enum rf_data_state of host/missing_data.h */
+    _Atomic bool        has_writes; /* since the control thread last cleared it */
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;

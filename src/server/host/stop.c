@@ -8,7 +8,8 @@
 #include "io/clock.h"
 #include "server/host/shard_host.h"
 
-#define DRAIN_MAX_US 10000000u /* a stop waits so long for requests under way */
+#define DRAIN_MAX_US 10000000u    /* a stop waits so long for requests under way */
+#define CHECKPOINT_MAX_US 200000u /* and then so long for the witnesses of its last checkpoint */
 
 /* A task without data for each shard. False: there was not enough memory for all. */
 static bool run_on_shards(struct rf_control_host *host,
@@ -49,6 +50,22 @@ static void stop_accepting(struct rf_control_host *host)
     (void)run_on_shards(host, drain_shard);
 }
 
+static void on_stop_timer(uv_timer_t *timer);
+
+/* Without a last checkpoint, nobody would notice a rollback to a disk snapshot from just before the stop. */
+static bool has_last_checkpoint(struct rf_control_host *host)
+{
+    struct rf_event tick = {.kind = RF_EV_TICK};
+    uint64_t        now_us = rf_clock_now().mono_us;
+    if (host->checkpoint_until_us == 0) {
+        host->checkpoint_until_us = now_us + CHECKPOINT_MAX_US;
+        uv_timer_start(&host->stop_timer, on_stop_timer, 1, 1);
+        (void)rf_control_prepare_stop(host->control);
+        rf_control_host_event(host, &tick);
+    }
+    return rf_control_prepare_stop(host->control) || now_us >= host->checkpoint_until_us;
+}
+
 /* The stop ends when no client is left, or after DRAIN_MAX_US. */
 static void on_stop_timer(uv_timer_t *timer)
 {
@@ -61,7 +78,8 @@ static void on_stop_timer(uv_timer_t *timer)
         return;
     }
     bool over = atomic_load(&server->n_clients) == 0 || rf_clock_now().mono_us >= host->stop_at_us;
-    if (over && run_on_shards(host, stop_shard)) { /* no memory: once more in 10 ms */
+    if (over && has_last_checkpoint(host) &&
+        run_on_shards(host, stop_shard)) { /* no memory: once more at the next turn of the timer */
         uv_stop(&host->base.loop.uv);
     }
 }

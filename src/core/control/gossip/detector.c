@@ -248,7 +248,10 @@ void rf_detector_message(struct rf_control *control, const struct rf_message *me
     if (message->kind == RF_MSG_PROBE_ACK && message->probed == control->config.self.node) {
         rf_twin_answer(control, message);
     } else if (message->kind == RF_MSG_PROBE_ACK) {
+        rf_twin_relay_answer(control, message);
         on_probe_ack(control, message, target);
+    } else if (message->probed == message->from && message->from != control->config.self.node) {
+        rf_twin_relay(control, message, target);
     } else {
         on_probe(control, message, target);
     }

@@ -264,7 +264,8 @@ static struct rf_node_entry *choose_partner(struct rf_control *control)
 void rf_gossip_round(struct rf_control *control)
 {
     rf_assert(control->cluster != 0);
-    uint64_t              voter = rf_twin_next_voter(control);
+    uint64_t voter = rf_rollback_next_partner(control);
+    voter = voter != 0 ? voter : rf_twin_next_voter(control);
     struct rf_node_entry *partner =
         voter != 0 ? rf_members_by_node(&control->members, voter) : choose_partner(control);
     struct rf_buf *body = partner == NULL ? NULL : rf_control_body(control);
@@ -396,6 +397,12 @@ static void send_digest(struct rf_control *control, const struct rf_message *req
     rf_control_answer(control, request, RF_MSG_GOSSIP_ACK, body);
 }
 
+static void note_exchange(struct rf_control *control, uint64_t node)
+{
+    rf_twin_exchanged(control, node);
+    rf_rollback_gossiped(control, node);
+}
+
 static void on_ack(struct rf_control *control, const struct rf_message *message,
                    struct rf_reader reader, uint64_t hash)
 {
@@ -410,7 +417,7 @@ static void on_ack(struct rf_control *control, const struct rf_message *message,
         answer_digest(control, message, &reader);
     } else if (hash == control->members.set_hash) {
         take_heartbeats(control, &reader);
-        rf_twin_exchanged(control, message->from);
+        note_exchange(control, message->from);
     } else {
         send_digest(control, message);
     }
@@ -425,7 +432,7 @@ static void on_delta(struct rf_control *control, const struct rf_message *messag
         !rf_gossip_take_entries(control, &reader, (uint32_t)n)) {
         return;
     }
-    rf_twin_exchanged(control, message->from);
+    note_exchange(control, message->from);
     uint64_t       n_wants = rf_get_varint(&reader);
     struct rf_buf *list = rf_control_body(control);
     if (n_wants == 0 || n_wants > DELTA_ENTRIES_MAX || list == NULL) {

@@ -12,12 +12,19 @@
 
 enum rf_probe_state { RF_PROBE_NONE, RF_PROBE_WAITING };
 
+/* How far a member's data directory had got (rollback.h). Only that directory can make the proof. */
+struct rf_checkpoint {
+    uint64_t number, proof;
+};
+
 struct rf_node_entry {
     struct rf_shared_member *shared; /* one reference */
     uint64_t node; /* as in `shared`: look-ups by id need not wait for that memory */
     uint64_t probe_until_us;
     uint64_t hint_retry_us; /* its hints wait until then */
     uint64_t map_used;      /* epoch of the map with which it serves requests, or a lower one */
+    struct rf_checkpoint checkpoint;       /* its newest one; number 0: none is known */
+    uint64_t             checkpoint_write; /* number of the write that stores it */
     /* What it has said about its release (releases.h), and in which generation; all 0: nothing yet. */
     uint32_t release, features, release_generation;
     uint32_t hint_failures; /* of the delivery of its hints, in a row */

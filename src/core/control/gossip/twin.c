@@ -3,7 +3,7 @@
  * An entry that this process did not make is one of two things. Its proof shows which (proof_of):
  * - A process with this data directory made it: a copy of the directory runs somewhere, or this directory was restored
  *   from a backup. That is a claim. The process at the address of the claim is asked for a random number that it drew at
- *   its start, and how long it has run. Two processes with one id would give different writes equal versions, so the
+ *   its start, and how long it has run. The voters pass the question on, in case the two cannot reach each other. Two processes with one id would give different writes equal versions, so the
  *   one that has run longer stays and the other ends. Durations on monotonic clocks are compared; no wall clock matters.
  *   When they differ by less than YOUNG_US the random numbers decide. The bounds are such that both stay only if a
  *   message takes YOUNG_US / 2.
@@ -22,6 +22,7 @@
 #define WAIT_MIN_US 1000000u    /* for an answer, at least; else ANSWER_ROUNDS of gossip */
 #define ANSWER_ROUNDS 3u        /* as before a death */
 #define ASK_INTERVAL_US 100000u /* between two questions */
+#define RELAYED_ID rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD, .purpose = RF_ID_SERVICE})
 
 /* A copy that lives as long as the machine: links are found by their address. NULL: there are too many. */
 static const char *keep_address(struct rf_twin *twin, const char *address)
@@ -63,7 +64,7 @@ void rf_twin_address(struct rf_control *control, uint64_t node)
 {
     struct rf_twin             *twin = &control->twin;
     const struct rf_node_entry *entry =
-        twin->unconfirmed ? rf_members_by_node(&control->members, node) : NULL;
+        twin->is_starting ? rf_members_by_node(&control->members, node) : NULL;
     if (entry == NULL) {
         return;
     }
@@ -106,7 +107,7 @@ static bool has_met_enough(const struct rf_control *control, const uint64_t *vot
 uint64_t rf_twin_next_voter(struct rf_control *control)
 {
     uint64_t voters[RF_VOTERS_MAX];
-    uint32_t n_voters = control->twin.unconfirmed ? rf_map_voters(control->members.map, voters) : 0;
+    uint32_t n_voters = control->twin.is_starting ? rf_map_voters(control->members.map, voters) : 0;
     while (n_voters != 0) {
         uint32_t turn = control->twin.n_asked++ % (n_voters + 1);
         if (turn == n_voters) {
@@ -122,7 +123,7 @@ uint64_t rf_twin_next_voter(struct rf_control *control)
 void rf_twin_exchanged(struct rf_control *control, uint64_t node)
 {
     struct rf_twin *twin = &control->twin;
-    if (!twin->unconfirmed) {
+    if (!twin->is_starting) {
         return;
     }
     uint64_t voters[RF_VOTERS_MAX];
@@ -133,20 +134,59 @@ void rf_twin_exchanged(struct rf_control *control, uint64_t node)
         }
     }
     bool old_map = control->members.newest_epoch > control->members.map->epoch;
-    twin->unconfirmed =
-        twin->address != NULL || old_map || !has_met_enough(control, voters, n_voters);
+    twin->is_informed = !old_map && has_met_enough(control, voters, n_voters);
+}
+
+bool rf_twin_has_waited(const struct rf_control *control)
+{
+    return control->twin.serve_at_us != 0 && control->now.mono_us >= control->twin.serve_at_us;
+}
+
+void rf_twin_end_start(struct rf_control *control, bool is_confirmed, bool is_confirming)
+{
+    struct rf_twin *twin = &control->twin;
+    if (twin->is_starting && twin->address == NULL) {
+        bool is_ready = twin->is_informed && is_confirmed;
+        bool gives_up = rf_twin_has_waited(control) && !is_confirming;
+        twin->is_starting = control->members.n != 1 && !is_ready && !gives_up;
+    }
+}
+
+void rf_twin_from_backup(struct rf_control *control, const struct rf_member *known,
+                         uint64_t generation)
+{
+    struct rf_twin *twin = &control->twin;
+    uint64_t        own = control->config.self.generation;
+    generation = generation > own ? generation : own;
+    if (twin->address == NULL) {
+        open_claim(control, known);
+    }
+    if (twin->address == NULL) { /* there is no room for its address */
+        twin->address = control->config.self.peer_addr;
+    }
+    if (twin->unproven || generation > twin->generation) {
+        twin->generation = generation;
+    }
+    twin->unproven = false;
+}
+
+bool rf_twin_is_superseded(const struct rf_control *control)
+{
+    const struct rf_twin *twin = &control->twin;
+    return twin->address != NULL && !twin->unproven &&
+           twin->generation >= control->config.self.generation;
 }
 
 bool rf_twin_may_serve(const struct rf_control *control)
 {
     const struct rf_twin *twin = &control->twin;
-    rf_assert(!twin->unconfirmed || control->cluster != 0);
-    return !twin->silent && !twin->unconfirmed;
+    rf_assert(!twin->is_starting || control->cluster != 0);
+    return !twin->silent && !twin->is_starting;
 }
 
 void rf_twin_stored(struct rf_control *control, const struct rf_member *stored)
 {
-    control->twin.unconfirmed = true;
+    control->twin.is_starting = true;
     if (strcmp(stored->peer_addr, control->config.self.peer_addr) != 0 &&
         stored->peer_addr[0] != 0) {
         open_claim(control, stored);
@@ -198,7 +238,7 @@ static enum claim claim_of(struct rf_control *control, const struct rf_member *m
         bool elsewhere = strcmp(member->peer_addr, self->peer_addr) != 0;
         bool plausible =
             member->generation < RF_GENERATION_MAX / 2; /* leaves room for later starts */
-        return control->twin.unconfirmed && elsewhere && plausible ? CLAIM_OPEN : CLAIM_FALSE;
+        return control->twin.is_starting && elsewhere && plausible ? CLAIM_OPEN : CLAIM_FALSE;
     }
     /* After one run since the backup, the restored directory has the same generation: the proof names the process. */
     return member->generation == self->generation && member->proof == self->proof ? CLAIM_NONE
@@ -270,6 +310,44 @@ static void ask(struct rf_control *control)
     struct rf_effect *effect = &control->out->list[control->out->n - 1];
     effect->kind = RF_FX_SEND_ADDR;
     effect->text = control->twin.address;
+    uint64_t voters[RF_VOTERS_MAX];
+    uint32_t n_voters = control->twin.unproven ? 0 : rf_map_voters(control->members.map, voters);
+    const struct rf_node_entry *helper =
+        n_voters == 0
+            ? NULL
+            : rf_members_by_node(&control->members, voters[control->twin.n_helped++ % n_voters]);
+    if (helper != NULL && helper->node != control->config.self.node) {
+        rf_control_send_to(control, helper->node, rf_entry_member(helper)->peer_addr, RF_MSG_PROBE,
+                           NULL)
+            ->probed = control->config.self.node;
+    }
+}
+
+void rf_twin_relay(struct rf_control *control, const struct rf_message *probe,
+                   const struct rf_node_entry *target)
+{
+    if (target == NULL || target->shared->name_hash != probe->from_name) {
+        return;
+    }
+    control->twin.relay_node = target->node;
+    control->twin.relay_link = probe->link;
+    struct rf_message *relayed = rf_control_send(control, target->node, RF_MSG_PROBE, NULL);
+    relayed->probed = target->node;
+    relayed->request_id = RELAYED_ID;
+    rf_twin_address(control, target->node);
+}
+
+void rf_twin_relay_answer(struct rf_control *control, const struct rf_message *answer)
+{
+    bool is_relayed = answer->request_id == RELAYED_ID && answer->from == answer->probed &&
+                      answer->from == control->twin.relay_node;
+    struct rf_buf *body = is_relayed ? rf_control_body(control) : NULL;
+    if (body != NULL) {
+        rf_buf_append_slice(body, answer->body);
+        rf_control_answer(control, &(struct rf_message){.link = control->twin.relay_link},
+                          RF_MSG_PROBE_ACK, body)
+            ->probed = answer->probed;
+    }
 }
 
 /* No other process runs with this node id, or it is going to end. */
@@ -278,13 +356,14 @@ static void close_claim(struct rf_control *control)
     rf_assert(control->twin.address != NULL);
     rf_assert(!control->twin.ended);
     struct rf_twin *twin = &control->twin;
+    uint64_t        own = control->config.self.generation;
+    twin->ended = rf_twin_is_superseded(control) || control->rollback.is_from_backup;
     twin->address = NULL;
     twin->silent = false;
-    if (twin->unproven || twin->generation < control->config.self.generation) {
-        return;
+    if (twin->ended) {
+        rf_effect_add(control->out, RF_FX_RAISE)->as.generation =
+            twin->generation > own ? twin->generation : own;
     }
-    twin->ended = true;
-    rf_effect_add(control->out, RF_FX_RAISE)->as.generation = twin->generation;
 }
 
 void rf_twin_run(struct rf_control *control)
@@ -297,9 +376,6 @@ void rf_twin_run(struct rf_control *control)
     }
     if (twin->serve_at_us == 0) {
         twin->serve_at_us = control->now.mono_us + wait_us;
-    }
-    if (control->members.n == 1 || control->now.mono_us >= twin->serve_at_us) {
-        twin->unconfirmed = twin->unconfirmed && twin->address != NULL;
     }
     if (twin->address == NULL || control->now.mono_us < twin->due_us) {
         return;
@@ -355,7 +431,10 @@ void rf_twin_answer(struct rf_control *control, const struct rf_message *message
     (void)rf_get_varint(&reader); /* pulse */
     uint64_t process = rf_get_u64(&reader);
     uint64_t its_age_us = rf_get_varint(&reader);
-    if (reader.bad || twin->address == NULL || message->from != message->probed) {
+    /* A relayed answer of this very process proves nothing. And a member that has made up the claim could make up the answer. */
+    bool is_relayed = message->from != message->probed;
+    if (reader.bad || twin->address == NULL ||
+        (is_relayed && (process == control->config.process || twin->unproven))) {
         return;
     }
     if (process == control->config.process) {

@@ -429,7 +429,8 @@ static bool has_store(const struct rf_control *control)
 /* Does this node begin comparisons? It answers those of others in any case, and rebuilds what is lost. */
 static bool begins(const struct rf_control *control)
 {
-    return control->config.repair_interval_us != 0 && !control->repair.paused;
+    return control->config.repair_interval_us != 0 && !control->repair.paused &&
+           rf_rollback_is_confirmed(control);
 }
 
 /* A pause acts at once (S131). The comparison that it ends has not failed, and begins again right after it. */

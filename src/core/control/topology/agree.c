@@ -117,7 +117,7 @@ static void ask_self(struct rf_control *control, const struct rf_owed *question,
     }
     bool again = order == 0 && (question->kind == RF_MAP_PREPARE ||
                                 rf_ballot_compare(question->ballot, vote->accepted) == 0);
-    if (vote->abstains || agree->n_owed == RF_VOTERS_MAX ||
+    if (vote->abstains || !rf_rollback_is_confirmed(control) || agree->n_owed == RF_VOTERS_MAX ||
         (!again && question->kind == RF_MAP_ACCEPT && !accept_map(vote, map))) {
         return;
     }
@@ -125,6 +125,7 @@ static void ask_self(struct rf_control *control, const struct rf_owed *question,
         vote->promised = question->ballot;
         vote->accepted = question->kind == RF_MAP_ACCEPT ? question->ballot : vote->accepted;
         vote->write = rf_state_touch(control);
+        rf_control_note_writes(control); /* a rollback must not undo the vote unnoticed */
     }
     agree->owed[agree->n_owed++] = *question;
     agree->owed[agree->n_owed - 1].write = vote->write;

@@ -273,7 +273,7 @@ static int set_up(void **state)
     };
     assert_rc_ok(rf_control_new(&config, &bench.control));
     rf_buf_fini(&buf);
-    bench.control->twin.unconfirmed = false; /* the node may serve */
+    bench.control->twin.is_starting = false; /* the node may serve */
     step(&bench, (struct rf_event){.kind = RF_EV_TICK});
     *state = &bench;
     return 0;

@@ -99,7 +99,7 @@ static void pause_comparisons(struct bench *bench)
 /* With the map and the members that another node has: the node's own disk has them in reality. */
 static void start_again(struct bench *bench, uint32_t node)
 {
-    struct rf_control_config config = config_of(node, 2);
+    struct rf_control_config config = config_after(&bench->cluster, node, 2);
     assert_rc_ok(rf_control_new(&config, &bench->cluster.controls[node]));
     changed[node] = false;
 }

@@ -29,7 +29,7 @@ static void lost_partition(void **state)
 
 static void start_again(struct bench *bench, uint32_t node, uint64_t generation)
 {
-    struct rf_control_config config = config_of(node, generation);
+    struct rf_control_config config = config_after(&bench->cluster, node, generation);
     assert_rc_ok(rf_control_new(&config, &bench->cluster.controls[node]));
     seconds(bench, 3);
     struct rf_event event = {.kind = RF_EV_VIEW, .as.view = bench->view};
