@@ -34,6 +34,19 @@ struct rf_map_table {
     struct rf_blob *unfilled;
 };
 
+/* The value of `places` that names a placement plugin by the bytes of its file. It is even, and fingerprints are odd. */
+static inline uint64_t rf_places_of_file(uint64_t content_hash)
+{
+    return (content_hash | 2) & ~UINT64_C(1);
+}
+
+/* May a plugin be the version that `places` names? 0 stands for a value that is not known, which fits all. */
+static inline bool rf_places_fit(uint64_t places, uint64_t fingerprint, uint64_t content_hash)
+{
+    return places % 2 == 0 ? places == 0 || places == rf_places_of_file(content_hash)
+                           : fingerprint == 0 || places == fingerprint;
+}
+
 /* Id of a table, from which all nodes know it. */
 uint64_t rf_table_id(const char *name, uint32_t incarnation);
 

@@ -5,6 +5,8 @@ import shutil
 import pytest
 from harness.backups import COUNTERS, SIBLINGS, listed, make_table, write
 from harness.cluster import BIN, Cluster, until, user_files
+from harness.data_files import stored
+from harness.settings import SHORT_TIMEOUT
 from harness.snapshots import cli, run, take
 
 TWO_COPIES = "replication: {n: 2, write_quorum: 2, read_quorum: 1}\n"
@@ -66,6 +68,37 @@ def test_the_items_are_those_of_an_export(site, tmp_path, table, conflict):
     assert run("storage", "dump", "--items", *folders[1:]).stderr == ""  # each write is on two nodes
     part = run("storage", "dump", "--items", folders[0])
     assert "1 of 3 nodes" in part.stderr and "a part of the keys" in part.stderr and items_of(part.stdout).items() < items.items()
+
+
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_TIMEOUT)
+def test_former_owner_brings_no_deleted_item_back():
+    """n1 has not cleaned up the ranges that it gave to n4, and the owners have purged the deletes of half the keys."""
+    with Cluster() as cluster:
+        n1 = cluster.nodes[0]
+        make_table(n1, "carts", "tombstone_grace: 8s\n")
+        write(n1, "carts", {f"key-{i}": b"1" for i in range(80)}, w=3)
+        flush(cluster)
+        n1.configure({"storage.compaction": "off"})
+        cluster.restart()
+        cluster.add()
+        cluster.nodes[3].configure({"storage.compaction": "on"})
+        cluster.restart()  # at its start, a node adapts to the shortest tombstone_grace how often it saves its marks
+        for i in range(40):
+            assert n1.delete(f"key-{i}", table="carts", w=3).ok
+        kept = {f"key-{i}" for i in range(40, 80)}
+
+        def is_purged(node):
+            for path in ("flush", "compactions"):
+                assert node.request("POST", f"/admin/v1/{path}?wait=true").ok
+            return stored(node).keys() <= kept
+        for node in cluster.nodes[1:]:
+            until(lambda node=node: is_purged(node), f"{node.name} has purged the deletes", seconds=120)
+        folders = snapshots(cluster, "carts")
+        done = run("storage", "dump", "--items", *folders)
+        assert items_of(done.stdout).keys() == kept and done.stderr == ""
+        # With only one of three owners, its lack of a key proves nothing.
+        assert items_of(run("storage", "dump", "--items", *folders[:2]).stdout).keys() > kept
 
 
 def test_mistakes_and_damage(site, tmp_path):

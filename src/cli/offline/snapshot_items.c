@@ -12,6 +12,7 @@
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
 #include "cli/offline/snapshot_map.h"
+#include "cli/offline/snapshot_owners.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
@@ -27,6 +28,7 @@ struct table_file {
     struct rf_sst *sst;
     const char    *dir;
     uint64_t       number;
+    uint64_t       node; /* of the snapshot */
 };
 
 struct dump {
@@ -34,7 +36,9 @@ struct dump {
     const char               *definition_path, *plugin_path;
     struct rf_fs              fs;
     struct rf_restore_source *sources;
+    uint64_t                 *layouts; /* of their maps */
     uint32_t                  n_sources;
+    struct rf_snapshot_owners owners;
     int                       code; /* of a failure */
     char                      table[RF_SNAPSHOT_TABLE_MAX + 1];
     struct rf_map             map; /* the newest one of the snapshots */
@@ -85,6 +89,7 @@ static bool read_source(struct dump *dump, struct rf_restore_source *source)
                     dump->sources[0].dir, source->dir);
     }
     read = rf_snapshot_map_read(source, &map);
+    dump->layouts[source - dump->sources] = map.layout;
     if (map.epoch > dump->map.epoch) {
         rf_map_fini(&dump->map);
         dump->map = map;
@@ -99,7 +104,8 @@ static bool read_sources(struct dump *dump)
 {
     size_t n_files = 0;
     dump->sources = RF_NEW_ARRAY(struct rf_restore_source, (size_t)dump->cli->n_words);
-    if (dump->sources == NULL) {
+    dump->layouts = RF_NEW_ARRAY(uint64_t, (size_t)dump->cli->n_words);
+    if (dump->sources == NULL || dump->layouts == NULL) {
         return fail(RF_NO_MEMORY_TEXT);
     }
     for (int i = 0; i < dump->cli->n_words; i++) {
@@ -220,6 +226,58 @@ static bool load_plugin(struct dump *dump)
     return good;
 }
 
+/* ---- Former owners -------------------------------------------------------------------------- */
+
+/* 0: no file names it. */
+static uint64_t find_token_seed(const struct dump *dump)
+{
+    for (uint32_t s = 0; s < dump->n_sources; s++) {
+        const struct rf_snapshot_manifest *manifest = &dump->sources[s].manifest;
+        struct rf_sst_info                 info;
+        for (uint32_t i = 0; i < manifest->n_files; i++) {
+            if (rf_ok(rf_snapshot_file(manifest, i, &info)) && info.table == manifest->table &&
+                info.token_seed != 0) {
+                return info.token_seed;
+            }
+        }
+    }
+    return 0;
+}
+
+/* @param is_of_map the definition is that of the map */
+static void find_owners(struct dump *dump, bool is_of_map)
+{
+    uint64_t seed = find_token_seed(dump);
+    if (dump->n_sources == 1 || dump->map.layout <= 1 || seed == 0) {
+        return; /* there is nothing to compare with, or the owners have never changed */
+    }
+    if (!is_of_map ||
+        !rf_snapshot_owners_init(&dump->owners, &dump->map, &dump->definition, seed)) {
+        rf_notice("the owners of the keys cannot be determined here, so the output may have items "
+                  "that were deleted long ago, and that a former owner had kept");
+        return;
+    }
+    for (uint32_t i = 0; i < dump->n_sources; i++) {
+        if (dump->layouts[i] == dump->map.layout) {
+            rf_snapshot_owners_add(&dump->owners, &dump->sources[i].manifest);
+        }
+    }
+}
+
+/* Is the merge's current row a deleted one that only former owners still have? */
+static bool is_deleted(const struct dump *dump, const struct rf_merge_rows *merge)
+{
+    for (uint32_t i = 0; i < dump->n_files; i++) {
+        const struct rf_merge_rows_source *source = &merge->sources[i];
+        bool has_key = merge->only != NULL ? source == merge->only : source->current;
+        if (has_key &&
+            rf_snapshot_owners_include(&dump->owners, merge->token, dump->files[i].node)) {
+            return false;
+        }
+    }
+    return rf_snapshot_owners_prove_delete(&dump->owners, merge->token, merge->row);
+}
+
 /* ---- Items ---------------------------------------------------------------------------------- */
 
 static void put_value(struct rf_buf *line, const struct rf_set_value *value)
@@ -299,7 +357,8 @@ static bool open_files(struct dump *dump, const struct rf_restore_source *source
         if (info.table != source->manifest.table || info.partition != partition) {
             continue;
         }
-        struct table_file file = {.dir = source->dir, .number = info.file};
+        struct table_file file = {
+            .dir = source->dir, .number = info.file, .node = source->manifest.node};
         snprintf(path, sizeof(path), "%.4100s/%016llx.sst", file.dir,
                  (unsigned long long)file.number);
         read = rf_sst_open(dump->fs, path, file.number, &file.sst);
@@ -327,7 +386,7 @@ static bool merge_files(struct dump *dump)
     }
     read = rf_ok(read) ? rf_merge_rows_start(&merge) : read;
     while (good && rf_ok(read) && !merge.end) {
-        good = print_row(dump, merge.row);
+        good = is_deleted(dump, &merge) || print_row(dump, merge.row);
         read = rf_merge_rows_next(&merge);
     }
     if (good && !rf_ok(read)) {
@@ -367,6 +426,7 @@ int rf_snapshot_items_print(struct rf_cli *cli, const char *definition_path,
         read_sources(&dump) && read_definition(&dump, &known) && (!known || load_plugin(&dump));
     if (good) {
         tell_of_gaps(&dump);
+        find_owners(&dump, known && definition_path == NULL);
         cli->prints_lines = true;
         rf_output_exact(false);
     }
@@ -376,6 +436,8 @@ int rf_snapshot_items_print(struct rf_cli *cli, const char *definition_path,
     for (uint32_t i = 0; i < dump.n_sources; i++) {
         rf_buf_fini(&dump.sources[i].buf);
     }
+    rf_snapshot_owners_fini(&dump.owners);
+    rf_mem_free(dump.layouts);
     rf_mem_free(dump.sources);
     rf_mem_free(dump.files);
     rf_mem_free(dump.conflict);

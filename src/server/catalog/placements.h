@@ -7,21 +7,10 @@
 #ifndef RF_SERVER_CATALOG_PLACEMENTS_H
 #define RF_SERVER_CATALOG_PLACEMENTS_H
 
+#include "ring/map_tables.h"
 #include "server/catalog/catalog.h"
 
 #define RF_PLACEMENTS_DIR "placements" /* in node.data_dir */
-
-static inline uint64_t rf_places_of_file(uint64_t content_hash)
-{
-    return (content_hash | 2) & ~UINT64_C(1);
-}
-
-/* May a plugin be the version that `places` names? 0 stands for a value that is not known, which fits all. */
-static inline bool rf_places_fit(uint64_t places, uint64_t fingerprint, uint64_t content_hash)
-{
-    return places % 2 == 0 ? places == 0 || places == rf_places_of_file(content_hash)
-                           : fingerprint == 0 || places == fingerprint;
-}
 
 /* Has this node the placement plugin that the table needs? */
 bool rf_placements_has_right_one(const struct rf_server_table *table);
