@@ -5,8 +5,9 @@ import time
 
 import httpx
 import pytest
-from harness.cluster import Cluster
+from harness.cluster import Cluster, Node
 from harness.edge import Raw, options
+from harness.settings import SHORT_DEATH
 from harness.tables import make_table
 
 ITEMS = "/api/v1/tables/default/items/"
@@ -161,3 +162,18 @@ def test_an_empty_line_before_a_request(site):
     raw = Raw(site.nodes[0].port, site.dir / "ca.crt").send(2 * "GET /health/live HTTP/1.1\r\nHost: a\r\n\r\n\r\n")
     assert [raw.response()[0] for _ in range(2)] == [200, 200]
     raw.close()
+
+
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH)
+@pytest.mark.parametrize("kind", ["tables", "roles"])
+def test_of_concurrent_creations_one_succeeds(cluster, kind):
+    """The others get 412. A frozen node keeps all requests waiting, so that they overlap."""
+    def create(number):
+        text = f"version: 1\ntable: race\nttl: {number + 1}h\n" if kind == "tables" else json.dumps({"tables": [f"t{number}"], "allow": ["read"]})
+        return Node(cluster, number % 2).request("PUT", f"/admin/v1/{kind}/race", data=text, headers={"If-None-Match": "*"}).status_code
+    cluster.nodes[2].freeze()
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        statuses = sorted(pool.map(create, range(8)))
+    cluster.nodes[2].thaw()
+    assert statuses[0] < 300 and statuses[1:] == [412] * 7, statuses

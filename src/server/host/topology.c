@@ -284,12 +284,37 @@ static bool may_begin(struct rf_control_host *host, struct rf_topology_ask *ask)
     return ask->rc == RF_OK;
 }
 
+/* Refuses the ask if the map contradicts its precondition. Tables and roles that only a file defines were checked with the request. */
+static bool meets_precondition(const struct rf_map *map, struct rf_topology_ask *ask,
+                               const struct rf_topology_change *change)
+{
+    bool exists = false, is_gone = false;
+    if (change->command == RF_TOPOLOGY_DEFINE) {
+        const struct rf_map_table *table = rf_map_table(map, change->entry.name);
+        exists = table != NULL && table->text != NULL;
+        is_gone = table != NULL && table->text == NULL;
+    } else if (change->command == RF_TOPOLOGY_GRANT) {
+        exists = rf_map_right_text(map, change->entry.name).size != 0;
+        is_gone = !exists;
+    }
+    if ((ask->must_be_new && exists) || (ask->must_exist && is_gone)) {
+        refuse(ask, RF_PRECONDITION_FAILED,
+               exists ? "another request has just created it"
+                      : "another request has just removed it");
+        return false;
+    }
+    return true;
+}
+
 /* Checks the definition of a table, a role or a token, and completes the command with it. False: the ask is refused, or waits for the
  * members' answers. */
 static bool take_definition(struct rf_control_host *host, struct rf_topology_ask *ask,
                             struct rf_topology_change *change, struct rf_map_command *command)
 {
     const struct rf_map *map = rf_control_map(host->control);
+    if (!meets_precondition(map, ask, change)) {
+        return false;
+    }
     if (change->command == RF_TOPOLOGY_DEFINE) {
         uint32_t n_owners = rf_map_region_owners(map, rf_map_first_region(map)).after;
         ask->rc =
@@ -559,7 +584,8 @@ void rf_topology_done(struct rf_control_host *host, uint64_t ticket, const char 
             if (why != NULL && has_met_file(host, ask, change)) {
                 ask->n_given--;
                 ask->moves = false;
-            } else if (why != NULL) {
+            } else if (why != NULL &&
+                       meets_precondition(rf_control_map(host->control), ask, change)) {
                 bool stalls = change->command != RF_TOPOLOGY_GRANT && is_waiting(host, text);
                 snprintf(
                     text, sizeof(text), "%s%s%s%s", node, node[0] == 0 ? "" : ": ", why,

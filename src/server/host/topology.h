@@ -33,7 +33,9 @@ struct rf_topology_ask {
         alone; /* refused when an operator has planned something else: COMMIT would begin that, too */
     bool waits;   /* it ends when no step is under way any more */
     bool dry_run; /* it ends when the first command has been checked */
-    bool moves;   /* set when a definition has begun a step */
+    /* If-None-Match: * and If-Match: * of a DEFINE or GRANT. They are checked against the map that the change replaces. */
+    bool must_be_new, must_exist;
+    bool moves; /* set when a definition has begun a step */
     /* Called at the end, on the control thread: writes the answer. */
     void (*write)(struct rf_control_host *host, struct rf_topology_ask *ask);
     enum rf_rc rc;       /* RF_OK; RF_NODE_NOT_FOUND, RF_CONFLICT, RF_QUORUM_UNAVAILABLE … */

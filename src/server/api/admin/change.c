@@ -65,6 +65,14 @@ static void release(struct rf_task *task)
     rf_mem_free(ask->base.changes);
 }
 
+/* Would the request's precondition fail if its table, role or token did or did not exist? */
+static bool rules_out(const struct rf_exchange *exchange, bool exists)
+{
+    return exchange->route->exists != NULL &&
+           rf_precondition_evaluate(exchange->precondition, exists, rf_slice_str("")) !=
+               RF_PRECONDITION_HOLDS;
+}
+
 static void send_change(struct rf_exchange *exchange, enum rf_topology_command command,
                         const char *name, struct rf_slice text, uint16_t status,
                         struct rf_buf *members, bool dry_run)
@@ -87,6 +95,8 @@ static void send_change(struct rf_exchange *exchange, enum rf_topology_command c
                  .changes = changes,
                  .n_changes = CHANGES,
                  .dry_run = dry_run,
+                 .must_be_new = rules_out(exchange, true),
+                 .must_exist = rules_out(exchange, false),
                  .write = end_change},
         .exchange = exchange,
         .status = status,
