@@ -2,6 +2,7 @@
 import base64
 import contextlib
 import json
+import re
 import socket
 import threading
 import time
@@ -215,3 +216,16 @@ def test_a_change_at_a_stale_replica_does_not_undo_a_delete(headers):
             assert stale.value("a", table=table) == old.encode()
             until(lambda table=table, new=new: stale.request("PUT", f"/api/v1/tables/{table}/items/a", data=new, headers=headers).ok, "it takes writes")
         assert {table: first.value("a", table=table, consistency="strong") for table in writes} == {table: one[2].encode() for table, one in writes.items()}
+
+
+def test_import_does_not_repeat_counters_whose_key_is_forgotten(tables):
+    """The cursor names a batch of two lines that was sent an hour ago, with an unknown outcome."""
+    text = "".join(json.dumps({"key": f"late{i}", "text": "3"}) + "\n" for i in range(3))
+    sent = f"1-00000000000000ab-{int(time.time()) - 3600}-2"
+    refused = run(tables, "import", "--table", "counter", "--cursor", sent, stdin=text, code=1)
+    repeats, skips = re.findall(r"--cursor (\S+) to", refused.stderr)
+    assert tables.nodes[0].value("late0", table="counter", consistency="strong") is None
+    run(tables, "import", "--table", "counter", "--cursor", skips, stdin=text)
+    run(tables, "import", "--table", "counter", "--cursor", repeats, stdin=text)
+    assert [shown(tables.nodes[0], "counter", f"late{i}") for i in range(3)] == [3, 3, 6]
+    run(tables, "import", "--table", "max", "--cursor", sent, stdin=text)

@@ -88,17 +88,18 @@ struct op {
 };
 
 struct import {
-    struct rf_transfer    transfer;
-    struct cursor         cursor;
-    uint64_t              opened_us; /* when the batch got its first line, by the monotonic clock */
-    struct rf_buf         paths;     /* of all files, with a NUL behind each */
-    bool                  has_files; /* several */
-    uint64_t              n_before;  /* records of the files before this one */
-    struct rf_input       input;
-    struct rf_records     records;
-    bool                  names_tables; /* a record has named its own table */
-    bool                  has_wrong_record;
-    struct rf_document    document;
+    struct rf_transfer transfer;
+    struct cursor      cursor;
+    struct cursor      forgotten; /* a batch of an earlier run whose idempotency key has expired */
+    uint64_t           opened_us; /* when the batch got its first line, by the monotonic clock */
+    struct rf_buf      paths;     /* of all files, with a NUL behind each */
+    bool               has_files; /* several */
+    uint64_t           n_before;  /* records of the files before this one */
+    struct rf_input    input;
+    struct rf_records  records;
+    bool               names_tables; /* a record has named its own table */
+    bool               has_wrong_record;
+    struct rf_document document;
     struct rf_import_copy copy;
     struct op             ops[BATCH_OPS];
     uint64_t      keys[KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
@@ -123,9 +124,10 @@ static void write_cursor(const struct cursor *cursor, char ret_text[64])
 }
 
 /* Returns the exit code. */
-static int take_cursor(const char *text, struct cursor *cursor)
+static int take_cursor(const char *text, struct import *import)
 {
-    char rest = 0;
+    struct cursor *cursor = &import->cursor;
+    char           rest = 0;
     if (text == NULL) {
         uint64_t random = 0;
         bool     got = rf_cli_random(&random);
@@ -140,6 +142,7 @@ static int take_cursor(const char *text, struct cursor *cursor)
     }
     /* The old time prolongs the life of items, so it stays only when a node may know the batch. */
     if (cursor->n_lines == 0 || (long long)time(NULL) - cursor->time_s > WINDOW_S) {
+        import->forgotten = *cursor;
         *cursor = (struct cursor){.line = cursor->line, .random = cursor->random};
     }
     return RF_EXIT_OK;
@@ -532,6 +535,31 @@ static int pass_record(struct import *import, struct rf_slice record)
     return item.kind >= RF_IMPORT_BEGIN ? rf_import_copy_mark(&import->copy, &item) : RF_EXIT_OK;
 }
 
+/* Counters of a batch that may have been stored must not be sent again once the nodes have forgotten it. Returns the exit code. */
+static int check_forgotten(struct import *import, const struct rf_import_item *item)
+{
+    const struct cursor *batch = &import->forgotten;
+    char                 table[64], repeats[64], skips[64];
+    if (import->records.number >= batch->line + batch->n_lines) {
+        return RF_EXIT_OK;
+    }
+    name_table(item, table);
+    int code = rf_import_target_learn(&import->target, &import->transfer, table);
+    if (code != RF_EXIT_OK || !import->target.has_counters) {
+        return code;
+    }
+    write_cursor(&(struct cursor){.line = batch->line, .random = batch->random}, repeats);
+    write_cursor(&(struct cursor){.line = batch->line + batch->n_lines, .random = batch->random},
+                 skips);
+    rf_notice(
+        "records %llu to %llu may have been stored before the import stopped. The cluster has forgotten that by "
+        "now, so their counters could count twice. Check those counters, and pass --cursor %s to send the "
+        "records again, or --cursor %s to skip them",
+        batch->line, batch->line + batch->n_lines - 1, repeats, skips);
+    import->cursor = *batch;
+    return RF_EXIT_FAILED;
+}
+
 /* Returns the exit code. */
 static int take_record(struct import *import, struct rf_slice record)
 {
@@ -551,7 +579,10 @@ static int take_record(struct import *import, struct rf_slice record)
         return refuse_record(
             import, "its member 'table' names another table than --table; leave one of them out");
     }
-    int code = rf_import_copy_item(&import->copy, &item, rf_buf_slice(&import->key), &is_there);
+    int code = check_forgotten(import, &item);
+    if (code == RF_EXIT_OK) {
+        code = rf_import_copy_item(&import->copy, &item, rf_buf_slice(&import->key), &is_there);
+    }
     if (code != RF_EXIT_OK || is_there) {
         return code;
     }
@@ -832,7 +863,7 @@ static int run_import(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     struct import *import = RF_NEW(struct import);
-    int code = import == NULL ? RF_EXIT_FAILED : take_cursor(options.cursor, &import->cursor);
+    int            code = import == NULL ? RF_EXIT_FAILED : take_cursor(options.cursor, import);
     code = code != RF_EXIT_OK ? code : find_files(cli, &import->paths);
     code = code != RF_EXIT_OK ? code : rf_transfer_init(&import->transfer, cli, false);
     if (code != RF_EXIT_OK) {
