@@ -1,7 +1,5 @@
 #include "ring/map_rights.h"
 
-#include <stdio.h>
-
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
@@ -86,8 +84,9 @@ static bool is_inactive(const char *name)
 /* The inactive entry for an active name, or the reverse. NULL: there is none. */
 static struct rf_map_right *find_twin(const struct rf_map *map, const char *name)
 {
-    char twin[RF_RIGHT_NAME_MAX + 2];
-    snprintf(twin, sizeof(twin), RF_RIGHT_INACTIVE "%s", name);
+    char twin[RF_RIGHT_NAME_MAX + 2] = RF_RIGHT_INACTIVE;
+    rf_assert(strlen(name) <= RF_RIGHT_NAME_MAX);
+    memcpy(twin + 1, name, strlen(name));
     return find(map, is_inactive(name) ? name + 1 : twin);
 }
 

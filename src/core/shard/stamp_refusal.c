@@ -32,9 +32,8 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
-    if (rf_table_takes_stamps(slot->table)) { /* the request has started again with a newer map */
-        slot->ops = &rf_stamped_ops;
-        slot->ops->start(shard, slot);
+    if (rf_table_takes_stamps(slot->table)) { /* it has changed back, and would take a later copy */
+        refuse(shard, slot, true);
         return;
     }
     slot->needed = rf_quorum(slot, witnesses);
