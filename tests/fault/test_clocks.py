@@ -1,4 +1,5 @@
 """Nodes with different clocks: D7, S168, S169."""
+import json
 import random
 import subprocess
 import time
@@ -6,9 +7,11 @@ import time
 import pytest
 import requests
 from harness.cluster import BIN, until
+from harness.engines import listed
 from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
-from harness.mishaps import set_clock
+from harness.mishaps import launch, set_clock
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
+from harness.tables import make_table
 
 pytestmark = pytest.mark.settings(SHORT_DEATH)  # deaths are part of the faults
 
@@ -217,3 +220,34 @@ def test_repair_brings_back_values_that_expired_too_early(configured):
         cluster.ask(node, "flush")
         cluster.ask(node, "compaction", "start")
         assert [node.value(key) for key in keys] == [b"v"] * len(keys)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("offset_ms", [HOUR, -HOUR], ids=["ahead", "behind"])
+@pytest.mark.parametrize("restarts", [False, True], ids=["jump", "start"])
+def test_a_wrong_clock_does_not_decide_what_has_expired(configured, offset_ms, restarts):
+    """The node goes by the time of the others, for items, siblings, listings and tokens."""
+    cluster = configured()
+    n1, n2, _ = cluster.nodes
+    make_table(cluster, "carts", "conflict: {plugin: conflict-siblings}")
+    for table in ("default", "carts"):
+        assert n2.put("live", "v", table=table, ttl=600, w=3).ok and n2.put("expired", "v", table=table, ttl=1, w=3).ok
+    tokens = {name: json.loads(cluster.ask(n2, "token", "create", name, "--role", "admin", "--expires", life, "-o", "json"))["token"]
+              for name, life in (("live", "10m"), ("expired", "1s"))}
+
+    def accepted(node):
+        return [name for name, token in tokens.items() if node.request("GET", "/admin/v1/status", headers={"Authorization": f"Bearer {token}"}).ok]
+    until(lambda: n2.value("expired", table="carts") is None and accepted(n2) == ["live"], "the items and the token expire")
+    set_clock(n1, offset_ms)
+    if restarts:
+        n1.kill()
+        process = launch(n1)
+    until(lambda: answers(n1) and n1.put("off", "v").json().get("code") == "RF-CLOCK-OFFSET" and n1.metric("ringfort_clock_off") == 1, "n1 knows")
+    for table in ("default", "carts"):
+        for consistency in ("strong", "eventual"):
+            assert [n1.value(key, table=table, consistency=consistency) for key in ("live", "expired")] == [b"v", None]
+        assert listed(n1, table) == {"live": b"v"}
+    assert accepted(n1) == ["live"]
+    if restarts:
+        process.terminate()
+        process.wait()

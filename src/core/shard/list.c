@@ -249,7 +249,7 @@ static enum rf_rc take_key(const struct rf_shard *shard, struct merge *merge, st
         rf_blob_drop(joined.blob);
         joined = best;
     }
-    if (rf_row_live(&joined, shard->now.wall_ms)) {
+    if (rf_row_live(&joined, rf_shard_expiry_time_ms(shard, shard->now))) {
         rf_row_encode(&merge->rows, &joined);
     }
     rf_blob_drop(joined.blob);

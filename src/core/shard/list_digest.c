@@ -102,7 +102,8 @@ static void take_row(struct making *making, const struct rf_row *row, struct rf_
             enter_range(making, token);
         }
     }
-    if (making->sends || !rf_row_live(row, making->shard->now.wall_ms)) {
+    if (making->sends ||
+        !rf_row_live(row, rf_shard_expiry_time_ms(making->shard, making->shard->now))) {
         rf_row_encode(&making->rows, row);
         return;
     }
@@ -198,7 +199,7 @@ enum rf_list_match rf_list_digests_match(const struct rf_shard *shard, struct rf
             if (rows.size == 0 || !rf_ok(rf_row_decode(&rows, &row))) {
                 return RF_LIST_SHORT;
             }
-            if (rf_row_live(&row, shard->now.wall_ms)) {
+            if (rf_row_live(&row, rf_shard_expiry_time_ms(shard, shard->now))) {
                 add_row(shard, &ours, &row, rows);
             }
         }

@@ -5,7 +5,7 @@
 
 void rf_read_reply(struct rf_shard *shard, struct rf_slot *slot, const struct rf_row *row)
 {
-    bool          live = row != NULL && rf_row_live(row, shard->now.wall_ms);
+    bool live = row != NULL && rf_row_live(row, rf_shard_expiry_time_ms(shard, shard->now));
     struct rf_row gone = {0}; /* deleted or expired: the version is known all the same */
     if (row != NULL) {
         gone = (struct rf_row){

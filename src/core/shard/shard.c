@@ -422,6 +422,7 @@ static bool handle(struct rf_shard *shard, const struct rf_event *event)
         return give_up_left(shard);
     case RF_EV_CLOCK:
         shard->clock_verdict = event->as.clock;
+        shard->others_base_ms = rf_clock_base_ms(shard->now) - event->as.clock.ahead_ms;
         break;
     case RF_EV_ALIVE:
     case RF_EV_STORAGE:

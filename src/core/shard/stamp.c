@@ -20,6 +20,17 @@ uint64_t rf_shard_confirmed_ms(const struct rf_shard *shard, struct rf_time now)
     return rf_clock_confirmed_ms(&shard->clock_verdict, now);
 }
 
+uint64_t rf_shard_expiry_time_ms(const struct rf_shard *shard, struct rf_time now)
+{
+    const struct rf_clock_verdict *verdict = &shard->clock_verdict;
+    if (rf_clock_has_jumped(verdict, now, shard->config.max_ahead_ms)) {
+        return rf_clock_at_base_ms(verdict->base_ms, now);
+    }
+    return verdict->state == RF_CLOCK_OFF && !verdict->compared
+               ? rf_clock_at_base_ms(shard->others_base_ms, now)
+               : now.wall_ms;
+}
+
 bool rf_shard_is_ahead(const struct rf_shard *shard, uint64_t hlc)
 {
     return shard->clock_verdict.compared && rf_shard_clock(shard) == RF_CLOCK_RIGHT &&

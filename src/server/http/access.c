@@ -54,7 +54,8 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
 {
     const struct rf_auth  *auth = exchange->host->live.auth;
     struct rf_slice        header = rf_http_header(exchange->request, "authorization");
-    uint64_t               wall_ms = rf_loop_now(&exchange->host->base.loop).wall_ms;
+    struct rf_time         now = rf_loop_now(&exchange->host->base.loop);
+    uint64_t               cluster_ms = rf_shard_expiry_time_ms(exchange->host->shard, now);
     const struct rf_token *token = NULL;
     const char            *role = certified_role(exchange);
     char                  *principal = exchange->principal; /* a copy: tokens may be loaded anew */
@@ -66,17 +67,21 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
         role = "admin";
     } else if (header.data == NULL && role[0] != 0 && !is_of_other_page(exchange->request)) {
         exchange->expires_ms = exchange->conn->role_end_ms;
-        if (exchange->expires_ms != 0 && exchange->expires_ms <= wall_ms) {
+        /* A revocation ends the role by this node's own clock. */
+        if (exchange->expires_ms != 0 &&
+            (exchange->expires_ms <= now.wall_ms || exchange->expires_ms <= cluster_ms)) {
             snprintf(ret_detail, 200,
                      "the client certificate has expired or is revoked; connect with a new one");
             return RF_UNAUTHENTICATED;
         }
         snprintf(principal, sizeof(exchange->principal), "role:%.58s", role); /* of a certificate */
-    } else if (rf_ok(rf_auth_check(auth, header, wall_ms, &token))) {
+    } else if (rf_ok(rf_auth_check(auth, header, cluster_ms, &token))) {
         _Static_assert(sizeof(token->id) <= sizeof(exchange->principal), "an id fits");
         memcpy(principal, token->id, sizeof(token->id));
         role = token->role;
-        exchange->expires_ms = token->expires_ms;
+        exchange->expires_ms = token->expires_ms == RF_TOKEN_LASTS
+                                   ? RF_TOKEN_LASTS
+                                   : now.wall_ms + (token->expires_ms - cluster_ms);
     } else if (header.data != NULL && rf_shard_view(exchange->host->shard) == NULL) {
         return RF_STARTING; /* it does not know the tokens of the cluster yet */
     } else {

@@ -20,6 +20,11 @@
 
 /* ---- Parts of bodies ------------------------------------------------------------------------ */
 
+uint64_t rf_api_expiry_time_ms(const struct rf_item_op *op)
+{
+    return rf_shard_expiry_time_ms(op->exchange->host->shard, rf_clock_now());
+}
+
 /* An answer to HEAD sends only the length of the body. So for HEAD this counts the bytes of the encoded value, and writes none. */
 static void put_value(struct rf_buf *body, const struct rf_item_op *op, struct rf_slice value)
 {
@@ -98,7 +103,7 @@ static void put_explain(struct rf_buf *body, const struct rf_item_op *op,
         .placement = table == NULL ? NULL : table->config.placement.plugin,
         .storage = table == NULL ? NULL : rf_storage_name(&table->config),
         .latency_us = now.mono_us - op->started_us,
-        .now_ms = now.wall_ms,
+        .now_ms = rf_api_expiry_time_ms(op),
     };
     struct rf_row row = row_of(op, reply);
     char          version[RF_VERSION_TEXT];
@@ -248,7 +253,7 @@ static void put_written(struct rf_buf *body, const struct rf_item_op *op,
                         const struct rf_reply *reply, struct rf_buf *ret_context)
 {
     struct rf_set       set = {0};
-    uint64_t            now_ms = rf_clock_now().wall_ms;
+    uint64_t            now_ms = rf_api_expiry_time_ms(op);
     bool                open = rf_ok(rf_set_open(&reply->row, &set));
     struct rf_set_value own = rf_set_value_of(&set, reply->dot);
     uint32_t            n_unseen = rf_set_count_unseen(&set, reply->dot, now_ms);
@@ -273,7 +278,7 @@ static bool put_read(struct rf_buf *body, const struct rf_item_op *op, const str
 {
     struct rf_shown_values shown = {0};
     enum rf_store_status   status =
-        rf_conflict_show(op->conflict, &reply->row, rf_clock_now().wall_ms, &shown);
+        rf_conflict_show(op->conflict, &reply->row, rf_api_expiry_time_ms(op), &shown);
     *ret_rc = rf_conflict_rc(status);
     if (status != RF_STORE_FOUND) {
         return false;
@@ -294,7 +299,7 @@ enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
     bool                   set = (row->flags & RF_ROW_SET) != 0;
     if (set) {
         enum rf_rc rc =
-            rf_conflict_rc(rf_conflict_show(op->conflict, row, rf_clock_now().wall_ms, &shown));
+            rf_conflict_rc(rf_conflict_show(op->conflict, row, rf_api_expiry_time_ms(op), &shown));
         if (rc != RF_OK) {
             return rc;
         }
@@ -400,7 +405,7 @@ void rf_api_answer_value(struct rf_item_op *op, const struct rf_slice *value, ui
                          const struct rf_http_field *etag)
 {
     char     ttl[24];
-    uint64_t now_ms = rf_clock_now().wall_ms;
+    uint64_t now_ms = rf_api_expiry_time_ms(op);
     if (expiry_ms > now_ms) {
         snprintf(ttl, sizeof(ttl), "%llu", (unsigned long long)(expiry_ms - now_ms + 999) / 1000);
         op->exchange->ttl = ttl;
@@ -423,7 +428,7 @@ static bool answer_raw(struct rf_item_op *op, const struct rf_reply *reply,
         rf_api_answer_value(op, &reply->row.value, reply->row.expiry_ms, etag);
         return true;
     }
-    uint64_t now_ms = rf_clock_now().wall_ms;
+    uint64_t now_ms = rf_api_expiry_time_ms(op);
     bool     found = rf_conflict_show(op->conflict, &reply->row, now_ms, &shown) == RF_STORE_FOUND;
     bool     one = found && shown.n == 1;
     if (one) {

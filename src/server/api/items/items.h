@@ -40,6 +40,8 @@ void rf_api_item_problem(struct rf_item_op *op, enum rf_rc rc, const char *detai
                          const char *extra);
 /* Ends the text in `extra`, for rf_api_item_problem. Returns it; without memory `otherwise`. */
 const char *rf_api_extra(struct rf_buf *extra, const char *otherwise);
+/* The present time, as rf_shard_expiry_time_ms gives it for the operation's shard. */
+uint64_t rf_api_expiry_time_ms(const struct rf_item_op *op);
 /* Appends a row of a listing as an object. RF_ITEM_NOT_FOUND: a reader gets nothing of it. Else the plugin of its table fails.
  * @param values or only key and version: the row is a summary then (format/summary.h) */
 enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,

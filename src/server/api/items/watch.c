@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "format/set.h"
-#include "io/clock.h"
 #include "server/api/item_request.h"
 #include "server/api/items/items.h"
 #include "server/http/connection.h"
@@ -18,11 +17,10 @@ static uint64_t sooner(uint64_t a, uint64_t b)
 }
 
 /* The item's version, or RF_WATCH_NONE. @param ret_expiry_ms when the next part of it expires; 0: never */
-static void take_state(const struct rf_reply *reply, char ret_tag[RF_TAG_SIZE],
+static void take_state(const struct rf_reply *reply, uint64_t now_ms, char ret_tag[RF_TAG_SIZE],
                        uint64_t *ret_expiry_ms)
 {
     struct rf_set set = {0};
-    uint64_t      now_ms = rf_clock_now().wall_ms;
     bool          lives = reply->rc == RF_OK;
     *ret_expiry_ms = lives ? reply->row.expiry_ms : 0;
     if (lives && (reply->row.flags & RF_ROW_SET) != 0 && rf_ok(rf_set_open(&reply->row, &set))) {
@@ -65,7 +63,8 @@ bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, u
     if (rc != RF_OK) {
         read_us = now.mono_us + RETRY_US;
     } else if (expiry_ms != 0) { /* nobody writes then */
-        uint64_t left_ms = expiry_ms > now.wall_ms ? expiry_ms - now.wall_ms : 0;
+        uint64_t now_ms = rf_api_expiry_time_ms(op);
+        uint64_t left_ms = expiry_ms > now_ms ? expiry_ms - now_ms : 0;
         read_us = sooner(now.mono_us + (left_ms + 1) * 1000, read_us);
     }
     rf_watch_rest(op, read_us);
@@ -79,7 +78,7 @@ static void on_reply(struct rf_item_op *op, const struct rf_reply *reply)
     char       tag[RF_TAG_SIZE];
     uint64_t   expiry_ms = 0;
     enum rf_rc rc = reply->rc == RF_ITEM_NOT_FOUND ? RF_OK : reply->rc;
-    take_state(reply, tag, &expiry_ms);
+    take_state(reply, rf_api_expiry_time_ms(op), tag, &expiry_ms);
     if (!rf_api_watch_rests(op, rc, tag, expiry_ms)) {
         rf_api_item_answer(op, reply);
     }
