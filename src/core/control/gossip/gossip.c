@@ -454,6 +454,7 @@ void rf_gossip_message(struct rf_control *control, const struct rf_message *mess
                        const struct rf_gossip_head *head)
 {
     if (message->kind == RF_MSG_GOSSIP_SYN) {
+        rf_rollback_note_link(control, message);
         on_syn(control, message, head->rest, head->set_hash);
     } else if (message->kind == RF_MSG_GOSSIP_ACK) {
         on_ack(control, message, head->rest, head->set_hash);

@@ -229,6 +229,15 @@ uint64_t rf_rollback_message(struct rf_control *control, const struct rf_message
     return 0;
 }
 
+void rf_rollback_note_link(struct rf_control *control, const struct rf_message *message)
+{
+    struct rf_rollback_witness *witness = find_witness(control, message->from);
+    if (witness != NULL) {
+        witness->has_link = true;
+        witness->link = message->link;
+    }
+}
+
 void rf_rollback_gossiped(struct rf_control *control, uint64_t node)
 {
     struct rf_rollback_witness *witness = find_witness(control, node);
@@ -436,6 +445,21 @@ static struct rf_buf *make_question(struct rf_control *control, bool is_first)
     return body;
 }
 
+/* A node whose DNS is down, for example, cannot dial its witnesses, but can use the links that they have dialed. */
+static void send_question(struct rf_control *control, const struct rf_rollback_witness *witness,
+                          const struct rf_buf *body)
+{
+    const struct rf_node_entry *entry = rf_members_by_node(&control->members, witness->node);
+    if (entry->is_unreachable && witness->has_link) {
+        rf_control_answer(control, &(struct rf_message){.link = witness->link}, RF_MSG_CHECKPOINT,
+                          body)
+            ->request_id = QUESTION_ID;
+        return;
+    }
+    rf_control_send(control, witness->node, RF_MSG_CHECKPOINT, body)->request_id = QUESTION_ID;
+    rf_twin_address(control, witness->node);
+}
+
 static void ask_witnesses(struct rf_control *control)
 {
     struct rf_rollback *self = &control->rollback;
@@ -449,9 +473,7 @@ static void ask_witnesses(struct rf_control *control)
         }
         *body = *body != NULL ? *body : make_question(control, !witness->has_answered);
         if (*body != NULL) {
-            rf_control_send(control, witness->node, RF_MSG_CHECKPOINT, *body)->request_id =
-                QUESTION_ID;
-            rf_twin_address(control, witness->node);
+            send_question(control, witness, *body);
         }
     }
     bool has_asked = bodies[0] != NULL || bodies[1] != NULL;

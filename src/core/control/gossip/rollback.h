@@ -24,6 +24,9 @@ struct rf_rollback_witness {
     bool     is_confirmed; /* its own directory is confirmed */
     /* Releases before 0.5.0 keep no checkpoints. A complete exchange of gossip takes the place of their answer. */
     bool is_old_release, has_gossiped;
+    /* The link on which it has last begun an exchange of gossip, for a node that cannot dial it. */
+    bool     has_link;
+    uint64_t link;
 };
 
 struct rf_rollback {
@@ -63,6 +66,8 @@ uint64_t rf_rollback_message(struct rf_control *control, const struct rf_message
 bool rf_rollback_is_answer(const struct rf_message *message);
 /* The link to the member broke, or it has been dead. It is asked again: either side may have been rolled back meanwhile. */
 void rf_rollback_lost_contact(struct rf_control *control, uint64_t node);
+/* A member begins an exchange of gossip. */
+void rf_rollback_note_link(struct rf_control *control, const struct rf_message *message);
 /* An exchange of gossip with the member is complete. */
 void rf_rollback_gossiped(struct rf_control *control, uint64_t node);
 /* A witness of an earlier release with which this node must still gossip; 0: there is none. */
