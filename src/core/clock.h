@@ -18,11 +18,12 @@ enum rf_clock_state {
 };
 
 struct rf_clock_verdict {
-    uint8_t state;    /* enum rf_clock_state */
-    bool    compared; /* another member has agreed with this base */
-    int64_t base_ms;  /* with `compared` */
-    int64_t ahead_ms; /* OFF: this clock minus the differing clock that was measured last; else 0 */
-    bool    alone;    /* the cluster has no other member */
+    uint8_t state;       /* enum rf_clock_state */
+    bool    compared;    /* another member has agreed with this base */
+    int64_t base_ms;     /* with `compared` */
+    int64_t ahead_ms;    /* OFF: this clock minus the most common of those that differ; else 0 */
+    bool    alone;       /* the cluster has no other member */
+    bool    is_outvoted; /* OFF, because most racks or regions agree on another time */
     bool is_tied; /* two groups of members have different times, and neither outvotes the other */
     bool is_confirmed; /* a majority has agreed with `confirmed_base_ms` */
     int64_t confirmed_base_ms;

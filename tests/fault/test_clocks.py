@@ -6,7 +6,7 @@ import time
 
 import pytest
 import requests
-from harness.cluster import BIN, until
+from harness.cluster import BIN, Node, each, until
 from harness.engines import listed
 from harness.faultlib import Load, check_history, final_reads, rank, ready, settled
 from harness.mishaps import launch, set_clock
@@ -249,5 +249,22 @@ def test_a_wrong_clock_does_not_decide_what_has_expired(configured, offset_ms, r
         assert listed(n1, table) == {"live": b"v"}
     assert accepted(n1) == ["live"]
     if restarts:
+        process.terminate()
+        process.wait()
+
+
+@pytest.mark.slow
+def test_one_other_clock_does_not_decide_what_has_expired(configured):
+    """n1 is right and n2 is behind. With n3 down, n1 refuses writes because it is ahead, but nobody has outvoted it."""
+    n1, n2, n3 = configured().nodes
+    assert n1.put("expired", "v", ttl=1, w=3).ok
+    until(lambda: n1.value("expired") is None, "the item expires")
+    n3.stop()
+    set_clock(n2, -HOUR)
+    each(Node.kill, (n1, n2))
+    processes = [launch(n1), launch(n2)]
+    until(lambda: answers(n1) and n1.put("off", "v").json().get("code") == "RF-CLOCK-OFFSET" and n1.metric("ringfort_clock_off") == 1, "n1 refuses")
+    assert n1.value("expired", consistency="eventual") is None
+    for process in processes:
         process.terminate()
         process.wait()

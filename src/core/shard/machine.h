@@ -47,11 +47,12 @@ struct rf_shard {
     struct rf_hlc          clock;
     struct rf_clock_verdict
         clock_verdict; /* RIGHT at the start; control judges the clock before it publishes the first view */
-    int64_t  others_base_ms; /* while the verdict is OFF: the base of the other members' clocks */
-    uint32_t clock_falls;    /* of `clock`, when `writer` was made */
-    uint64_t writer;         /* id in the versions of this shard */
-    bool     clock_waits;    /* some slot may be in WAIT_CLOCK */
-    bool     asked_left;     /* some request may wait for a node that has left the cluster */
+    int64_t
+        others_base_ms;   /* while this clock is outvoted: the base of the other members' clocks */
+    uint32_t clock_falls; /* of `clock`, when `writer` was made */
+    uint64_t writer;      /* id in the versions of this shard */
+    bool     clock_waits; /* some slot may be in WAIT_CLOCK */
+    bool     asked_left;  /* some request may wait for a node that has left the cluster */
     uint64_t view_wait_until_us; /* until then none of the slots in WAIT_VIEW can go on */
     bool     has_watched;      /* a client has watched a key; until then no RF_FX_CHANGED is made */
     uint64_t changes_until_us; /* owners may change before then */

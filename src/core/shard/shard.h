@@ -56,8 +56,8 @@ bool rf_shard_circuit_open(const struct rf_shard *shard, uint16_t member, uint64
 struct rf_time rf_shard_agreed_time(const struct rf_shard *shard, struct rf_time now);
 /* rf_clock_confirmed_ms, likewise. */
 uint64_t rf_shard_confirmed_ms(const struct rf_shard *shard, struct rf_time now);
-/* The time by which requests judge what has expired. It is this node's wall clock, unless that has just jumped or differs from the
- * other members'. Their time counts then. @param now this node's clocks */
+/* The time by which requests judge what has expired. It is this node's wall clock, unless that has jumped or was outvoted.
+ * The time of the other members counts then. @param now this node's clocks */
 uint64_t rf_shard_expiry_time_ms(const struct rf_shard *shard, struct rf_time now);
 /* Is the member not alive for this node, although others still hear it? */
 bool rf_shard_is_unreachable(const struct rf_shard *shard, uint16_t member);

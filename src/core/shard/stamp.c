@@ -26,7 +26,7 @@ uint64_t rf_shard_expiry_time_ms(const struct rf_shard *shard, struct rf_time no
     if (rf_clock_has_jumped(verdict, now, shard->config.max_ahead_ms)) {
         return rf_clock_at_base_ms(verdict->base_ms, now);
     }
-    return verdict->state == RF_CLOCK_OFF && !verdict->compared
+    return verdict->is_outvoted && !verdict->compared
                ? rf_clock_at_base_ms(shard->others_base_ms, now)
                : now.wall_ms;
 }

@@ -257,16 +257,18 @@ static bool is_confirmed(const struct rf_clock_watch *watch, const struct vote *
 
 /* ---- The verdict ---------------------------------------------------------------------------- */
 
-/* How far our clock is ahead of the differing clock that was measured last; without any, as in the last verdict. */
-static int64_t ahead_of_latest_ms(const struct rf_clock_watch *watch, struct rf_time now)
+/* How far our clock is ahead of the time on which most differing clocks agree (the majority vote of Boyer and Moore, 1981); without
+ * any, as in the last verdict. */
+static int64_t ahead_of_others_ms(const struct rf_clock_watch *watch, struct rf_time now)
 {
     int64_t  ahead_ms = watch->verdict.ahead_ms;
-    uint64_t latest_us = 0;
+    uint32_t lead = 0;
     for (const struct rf_clock_peer *peer = watch->peers; peer < watch->peers + watch->n; peer++) {
         enum stance stance = stance_of(watch, peer, now);
-        if ((stance == AHEAD || stance == BEHIND) && peer->last_message_us > latest_us) {
-            latest_us = peer->last_message_us;
-            ahead_ms = rf_clock_base_ms(now) - peer->base_ms;
+        int64_t     of_peer_ms = rf_clock_base_ms(now) - peer->base_ms;
+        if (stance == AHEAD || stance == BEHIND) {
+            ahead_ms = lead == 0 ? of_peer_ms : ahead_ms;
+            lead = differ(of_peer_ms, ahead_ms, watch->max_ahead_ms) ? lead - 1 : lead + 1;
         }
     }
     return ahead_ms;
@@ -318,7 +320,8 @@ static struct rf_clock_verdict judge(const struct rf_clock_watch *watch, const s
 {
     struct rf_clock_verdict verdict = watch->verdict;
     bool                    has_jumped = rf_clock_has_jumped(&verdict, now, watch->max_ahead_ms);
-    verdict.is_tied = watch->outvoted_among == 0 && is_tied(vote);
+    verdict.is_outvoted = watch->outvoted_among != 0;
+    verdict.is_tied = !verdict.is_outvoted && is_tied(vote);
     if (watch->accepted) {
         return (struct rf_clock_verdict){.state = RF_CLOCK_RIGHT,
                                          .compared = true,
@@ -369,7 +372,7 @@ static void note_vote(struct rf_clock_watch *watch, const struct vote *vote, uin
 /* A node that starts on a busy machine may read the first messages of all members late, and has no earlier ones to go by. */
 static bool may_only_be_late(const struct rf_clock_watch *watch, struct rf_time now)
 {
-    int64_t ahead_ms = ahead_of_latest_ms(watch, now);
+    int64_t ahead_ms = ahead_of_others_ms(watch, now);
     return !watch->verdict.compared && now.mono_us - watch->first_message_us < PERIOD_US &&
            ahead_ms > 0 && ahead_ms < PERIOD_US / 1000;
 }
@@ -393,13 +396,13 @@ bool rf_clock_watch_judge(struct rf_clock_watch *watch, uint32_t n_others, uint3
     uint64_t small_ms = watch->max_ahead_ms / 4;
     bool     is_same = verdict.state == before.state && verdict.compared == before.compared &&
                    verdict.alone == before.alone && verdict.is_confirmed == before.is_confirmed &&
-                   verdict.is_tied == before.is_tied &&
+                   verdict.is_tied == before.is_tied && verdict.is_outvoted == before.is_outvoted &&
                    !differ(verdict.base_ms, before.base_ms, small_ms) &&
                    !differ(verdict.confirmed_base_ms, before.confirmed_base_ms, small_ms);
     watch->has_doubt = vote.has_unsure || vote.others.agree != vote.others.n ||
                        !is_steady(&verdict, now, small_ms);
     if (!is_same) {
-        verdict.ahead_ms = verdict.state == RF_CLOCK_OFF ? ahead_of_latest_ms(watch, now) : 0;
+        verdict.ahead_ms = verdict.state == RF_CLOCK_OFF ? ahead_of_others_ms(watch, now) : 0;
         watch->verdict = verdict;
     }
     return !is_same;
