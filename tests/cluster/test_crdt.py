@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness.cluster import Cluster, until
-from harness.settings import SHORT_DEATH
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.tables import make_table
 from harness.transfer import exported, run
 
@@ -229,3 +229,25 @@ def test_import_does_not_repeat_counters_whose_key_is_forgotten(tables):
     run(tables, "import", "--table", "counter", "--cursor", repeats, stdin=text)
     assert [shown(tables.nodes[0], "counter", f"late{i}") for i in range(3)] == [3, 3, 6]
     run(tables, "import", "--table", "max", "--cursor", sent, stdin=text)
+
+
+@pytest.mark.slow
+def test_a_replica_that_lacks_an_old_value_holds_up_no_change():
+    """n5 has missed the counters for longer than tombstone_grace, and so accepts them only from anti-entropy repair."""
+    keys = [f"key{i}" for i in range(120)]
+    with Cluster(5, {**SHORT_DEATH, **SHORT_TIMEOUT, "repair.interval": "off"}) as cluster:
+        *others, stale = cluster.nodes
+        make_table(cluster, "c", "tombstone_grace: 8s", "conflict: {plugin: conflict-crdt, options: {type: counter}}")
+        stale.stop()
+        others[0].sees("n1", "n2", "n3", "n4")
+        for key in keys:
+            change(others[0], "c", key, "1")
+        time.sleep(9)
+        stale.start()
+        cluster.settle()
+        for i, key in enumerate(keys):
+            answer = others[i % 4].request("PUT", f"/api/v1/tables/c/items/{key}", data="1", headers={"Idempotency-Key": "k"} if i % 8 < 4 else {})
+            assert answer.ok, answer.text
+        stale.stop()
+        others[0].sees("n1", "n2", "n3", "n4")
+        assert {shown(others[0], "c", key) for key in keys} == {2}

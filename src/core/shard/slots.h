@@ -128,11 +128,12 @@ struct rf_update {
     uint8_t first; /* number of the one that is asked first; 0: the best one */
     bool
         hurries; /* RECALLING, GATHERING: no longer waits for more than the answers that it needs */
-    bool     recalled;  /* all that answered were asked for the idempotency key */
-    bool     gathered;  /* slot->joined has every acknowledged value */
-    bool     needs_all; /* the plugin must see them; when an owner is asked again, it has them */
-    bool     rests;     /* the only owner that may perform the write was busy, and is asked again */
-    uint64_t rest_us;   /* how long the request rested last; 0: not yet */
+    bool     recalled;     /* all that answered were asked for the idempotency key */
+    bool     is_performed; /* and one of them has a record of it */
+    bool     gathered;     /* slot->joined has every acknowledged value */
+    bool     needs_all;    /* the plugin must see them; when an owner is asked again, it has them */
+    bool     rests;   /* the only owner that may perform the write was busy, and is asked again */
+    uint64_t rest_us; /* how long the request rested last; 0: not yet */
     bool     asks_former_owner; /* the agreed performer owns the key no longer */
     bool
         awaits_row; /* that one has performed the write: after a rest, the owners are asked again */

@@ -225,7 +225,6 @@ static void inform_owner(struct rf_shard *shard, struct rf_slot *slot, struct rf
  * them already is not asked to store them again, which it would refuse for an old row (rule A4 of core/control/repair/README.md). */
 static void inform(struct rf_shard *shard, struct rf_slot *slot)
 {
-    reopen(shard, slot);
     struct rf_replica *owner = choose_owner(shard, slot);
     rf_assert(slot->as.update.needs_all);
     if (owner != NULL) {
@@ -267,12 +266,26 @@ static bool waits_for_busy(struct rf_shard *shard, struct rf_slot *slot, struct 
     return true;
 }
 
+/* The owner that was chosen to get all values has refused them, or the write. Without an idempotency key, any other one may take its
+ * place. False: none may, or none is left. */
+static bool informs_another(struct rf_shard *shard, struct rf_slot *slot)
+{
+    struct rf_update *update = &slot->as.update;
+    if (!update->needs_all || update->only == 0 || slot->op.versioning == RF_BY_KEY ||
+        !rf_slot_has(slot, RF_REPLICA_UNASKED)) {
+        return false;
+    }
+    update->only = 0;
+    inform(shard, slot);
+    return true;
+}
+
 /* A merged value contains the performer's present one, so a performer that has missed a delete would bring that value back. A former
- * owner begins with an empty set. A write with a weak quorum does not wait for the further replicas that this would need. */
+ * owner begins with an empty set, and a retry that was performed before merges nothing. A write with a weak quorum does not wait for the further replicas that this would need. */
 static bool must_see_deletes(const struct rf_slot *slot)
 {
     return slot->table->performs_once && slot->op.kind == RF_CLIENT_PUT &&
-           !slot->as.update.asks_former_owner &&
+           !slot->as.update.asks_former_owner && !slot->as.update.is_performed &&
            rf_reach(slot->needed, rf_quorum(slot, informed_by));
 }
 
@@ -307,6 +320,7 @@ static void gathered(struct rf_shard *shard, struct rf_slot *slot)
     if (slot->op.kind == RF_CLIENT_DELETE && !take_context(slot)) {
         fail(shard, slot, RF_NO_MEMORY);
     } else if (slot->as.update.needs_all && rf_row_exists(&slot->joined.row)) {
+        reopen(shard, slot);
         inform(shard, slot);
     } else {
         reopen(shard, slot);
@@ -331,6 +345,7 @@ static void recalled(struct rf_shard *shard, struct rf_slot *slot)
         }
     }
     update->recalled = true;
+    update->is_performed = update->only != 0;
     if (update->only == 0 && slot->performer != 0) {
         update->only = performer_of(shard, slot);
         if (update->only == 0) {
@@ -491,7 +506,7 @@ static void on_performed(struct rf_shard *shard, struct rf_slot *slot, struct rf
         gather(shard, slot);
     } else if (is_final(answer->status)) {
         refuse(shard, slot, answer);
-    } else if (!waits_for_busy(shard, slot, owner)) {
+    } else if (!waits_for_busy(shard, slot, owner) && !informs_another(shard, slot)) {
         ask_next(shard, slot);
     }
 }
@@ -505,7 +520,14 @@ static void on_informed(struct rf_shard *shard, struct rf_slot *slot, struct rf_
     owner->status = (uint8_t)status;
     if (status == RF_STORE_STORED) {
         ask_next(shard, slot);
-    } else if (!waits_for_busy(shard, slot, owner) && !rf_slot_start_again(shard, slot)) {
+    } else if (status == RF_STORE_TOO_OLD && slot->performer != 0) {
+        /* It lacks a value that only anti-entropy may bring (rule A4). Like a former owner, it then leaves its own values alone. */
+        owner->state = RF_REPLICA_UNASKED;
+        slot->as.update.asks_former_owner = true;
+        slot->as.update.needs_all = false;
+        ask_next(shard, slot);
+    } else if (!waits_for_busy(shard, slot, owner) && !informs_another(shard, slot) &&
+               !rf_slot_start_again(shard, slot)) {
         fail(shard, slot, refusal(slot));
     }
 }
