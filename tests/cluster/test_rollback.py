@@ -7,7 +7,10 @@ import shutil
 
 import pytest
 from harness.cluster import Node, attempt, each, until
+from harness.engines import health, wait_problem
+from harness.mishaps import readiness, wait_ready
 from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
+from harness.tables import make_table
 
 pytestmark = [pytest.mark.slow, pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)]
 
@@ -132,6 +135,22 @@ def test_copied_files_wait_for_a_member_that_knows(cluster):
     assert_recovers(cluster)
 
 
+def test_a_node_that_abstains_is_not_ready(cluster):
+    """An orchestrator must not go on to n2, which has the only replica that counts."""
+    n1, n2, n3 = cluster.nodes
+    roll_back_behind_n2(cluster, restore_files)
+    each(Node.start, (n2, n3))
+    n3.wait_log("event=replica_abstains")
+    wait_problem(n2, "data_unconfirmed", nodes=["n3"])
+    wait_problem(n2, "strong_reads_fail")
+    until(lambda: (readiness(n2), readiness(n3)) == ("ready", "rebuilding"), "only n2 is ready")
+    assert n2.request("GET", "/health/cluster?for=strong").status_code == 503
+    assert "n3 is not ready" in cluster.ask(n2, "cluster", "can-stop", "n1", code=5)
+    n1.start()
+    wait_ready(n3)
+    until(lambda: not {"data_unconfirmed", "strong_reads_fail"} & {problem["code"] for problem in health(n2)["problems"]}, lambda: health(n2))
+
+
 def test_operator_accepts_copied_files(cluster):
     n1, n2, n3 = cluster.nodes
     roll_back_behind_n2(cluster, restore_files)
@@ -218,6 +237,18 @@ def test_corrupt_end_of_the_log(cluster):
     until(lambda: (response := attempt(n3.get, "k", consistency="strong", r=3)) is not None and response.ok, "n3 counts again")
     n1.kill()
     assert n2.value("k", consistency="strong") == b"new, and easy to find"
+
+
+def test_a_node_that_catches_up_coordinates_the_changes_of_counters(cluster):
+    """Its own replica abstains for some seconds, so another one must perform the change."""
+    n1, _, n3 = cluster.nodes
+    make_table(cluster, "c", "conflict: {plugin: conflict-crdt, options: {type: counter}}")
+    put(n1, "k", "1", table="c", w=3)
+    n3.kill()
+    restore_files(n3, back_up(n3))
+    n3.start()
+    assert n3.put("k", "1", table="c").status_code == 201
+    assert n1.value("k", table="c", consistency="strong") == b"2"
 
 
 @pytest.mark.parametrize("running", [3, 2])

@@ -61,6 +61,7 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
            (rf_control_split(host->control) != NULL ? RF_ALARM_SPLIT : 0) |
            (keeps_tombstones(host) ? RF_ALARM_TOMBSTONES : 0) |
            (rf_audit_logs_are_behind(server) ? RF_ALARM_AUDIT_BEHIND : 0) |
+           (host->view != NULL && host->view->abstains ? RF_ALARM_ABSTAINS : 0) |
            (has_late_hook(server) ? RF_ALARM_HOOK_BEHIND : 0) |
            (rf_catalog_count_degraded(&server->catalog, &merging) != 0 ? RF_ALARM_PLUGIN : 0) |
            (host->stopping ? RF_ALARM_STOPPING : 0) | (stuck ? RF_ALARM_CHANGE_STUCK : 0);

@@ -45,6 +45,7 @@ enum rf_figure {
 #define RF_ALARM_REGION_DAMAGED 0x20000u
 #define RF_ALARM_SPLIT 0x40000u
 #define RF_ALARM_AUDIT_BEHIND 0x80000u
+#define RF_ALARM_ABSTAINS 0x100000u
 /* The upper half of that figure has facts that are no trouble. */
 #define RF_FACT_AUDITS (UINT64_C(1) << 32)
 #define RF_FACT_DATA_MISSING (UINT64_C(1) << 33) /* host/missing_data.h */

@@ -41,6 +41,10 @@ static void add_range(struct rf_availability *sum, const struct rf_table *table,
         lost[RF_OUTAGE_READ] |=
             group == 0 && readers == 0 &&
             count_able(table->near, table->n_near, position, abilities, RF_ANSWERS_READS) == 0;
+        if (n > 1) {
+            readers -= count_able(rows, n, position, abilities, RF_ANSWERS_READS | RF_ABSTAINS);
+            writers -= count_able(rows, n, position, abilities, RF_TAKES_WRITES | RF_ABSTAINS);
+        }
         lost[RF_OUTAGE_STRONG] |= readers < table->side[group].read_quorum;
         lost[RF_OUTAGE_WRITE] |= writers < table->side[group].write_quorum;
         lost[RF_OUTAGE_COPY] |=

@@ -10,6 +10,8 @@
 #define RF_TAKES_WRITES 2u
 #define RF_ABLE (RF_ANSWERS_READS | RF_TAKES_WRITES)
 #define RF_STOPS 4u /* alone, for rf_availability_cost */
+#define RF_ABSTAINS                                                                                \
+    8u /* with others, for rf_availability_of: they count only for eventual reads, or if there is no other replica */
 
 enum rf_outage {
     RF_OUTAGE_READ,   /* eventual reads fail */

@@ -103,8 +103,8 @@ static bool is_other_owner_ready(struct rf_shard_host *host, const struct rf_rin
             continue;
         }
         (void)rf_reports_find(&server->control->reports, member, &figures);
-        if ((figures.of[RF_FIGURE_ALARMS] &
-             (RF_FACT_DATA_MISSING | RF_ALARM_STOPPING | RF_ALARM_CLOCK)) == 0) {
+        if ((figures.of[RF_FIGURE_ALARMS] & (RF_FACT_DATA_MISSING | RF_ALARM_ABSTAINS |
+                                             RF_ALARM_STOPPING | RF_ALARM_CLOCK)) == 0) {
             return true;
         }
     }
@@ -131,6 +131,12 @@ static struct rf_not_ready missing_data(struct rf_shard_host *host, const struct
             "rebuilding",
             "the node is streaming missing data from the other replicas; stop no other node yet. "
             "`ringfort repair status` on this node shows the progress, or what it waits for"};
+    }
+    if (rf_shard_view(host->shard)->abstains && is_other_owner_ready(host, ring)) {
+        return (struct rf_not_ready){
+            "rebuilding",
+            "the node's data may be outdated, so it counts towards no quorum; stop no other node yet. "
+            "Its log (`replica_abstains`) says what it waits for"};
     }
     /* An in-memory table may lose rows, so it does not keep the node out of service while an owner is down. */
     if (atomic_load(&server->n_refilling) != 0 && !atomic_load(&server->refill_stalls) &&
@@ -194,18 +200,23 @@ struct rf_not_ready rf_api_not_ready(struct rf_shard_host *host)
 
 /* For which requests does some key lack replicas? Anybody may ask, and a large ring takes milliseconds for each table, so the last answer
  * is kept. */
-static bool lacks_quorum(struct rf_shard *shard, enum rf_outage kind, uint64_t now_us)
+static bool lacks_quorum(struct rf_shard_host *host, enum rf_outage kind, uint64_t now_us)
 {
     static _Thread_local struct {
         uint64_t digest;
         bool     fails[RF_OUTAGES];
     } last;
+    struct rf_shard      *shard = host->shard;
     const struct rf_view *view = rf_shard_view(shard);
     uint8_t               abilities[RF_MEMBERS_MAX];
     for (uint16_t m = 0; m < view->ring->n_members; m++) {
         abilities[m] = !rf_shard_alive(shard, m) || rf_shard_circuit_open(shard, m, now_us) ? 0
                        : rf_storage_takes_values(rf_shard_storage(shard, m)) ? RF_ABLE
                                                                              : RF_ANSWERS_READS;
+        struct rf_figures figures = {0};
+        (void)rf_reports_find(&host->base.server->control->reports, &view->ring->members[m],
+                              &figures);
+        abilities[m] |= (figures.of[RF_FIGURE_ALARMS] & RF_ALARM_ABSTAINS) != 0 ? RF_ABSTAINS : 0;
     }
     uint64_t digest =
         rf_hash64(rf_slice(abilities, view->ring->n_members), view->ring->digest ^ view->map_epoch);
@@ -257,7 +268,7 @@ static const char *cluster_problem(struct rf_shard_host *host, struct rf_slice w
     enum rf_outage kind = write                       ? RF_OUTAGE_WRITE
                           : rf_slice_is(what, "read") ? RF_OUTAGE_READ
                                                       : RF_OUTAGE_STRONG;
-    return lacks_quorum(host->shard, kind, rf_loop_now(&host->base.loop).mono_us) ? "quorum" : NULL;
+    return lacks_quorum(host, kind, rf_loop_now(&host->base.loop).mono_us) ? "quorum" : NULL;
 }
 
 void rf_api_health_cluster(struct rf_exchange *exchange)

@@ -21,6 +21,7 @@ static const struct handicap {
     {"node_silent", "leaves requests unanswered", RF_ABLE, true},
     {"disk_full", "has a full disk", RF_TAKES_WRITES, false},
     {"data_damaged", "has lost data, and has not got it back yet", RF_ANSWERS_READS, false},
+    {"data_unconfirmed", "waits for the confirmation that its data is up to date", RF_ABLE, false},
     {"engine_closed", "cannot use a storage engine", RF_ABLE, false},
     {"engine_full", "has no room in a storage engine", RF_TAKES_WRITES, false},
     {"plugin_problem", "has a table whose plugin is missing or switched off", RF_ABLE, false},

@@ -62,6 +62,10 @@ static const struct trouble {
     {REBUILDING, "node_rebuilding", "gets the data of its lost disk again",
      "get the data of their lost disks again",
      "`ringfort cluster status` shows how far @ is. Wait until that is done before you stop another node."},
+    {RF_ALARM_ABSTAINS, "data_unconfirmed",
+     "counts towards no quorum, because its data may be outdated",
+     "count towards no quorum, because their data may be outdated",
+     "Start the nodes that are down. The log of @ (`replica_abstains`) says what it waits for."},
     {RF_ALARM_DAMAGED, "data_damaged", "has lost data", "have lost data",
      "@ copies the rows from the other replicas. If this lasts, see `ringfort repair status` there."},
     {UNFILLED, "node_unfilled", "has missed a restore", "have missed a restore",
@@ -238,6 +242,7 @@ static void judge_members(struct verdict *verdict, struct rf_shard_host *host, u
         abilities[m] = (found & (MISSING | SILENT)) != 0   ? 0
                        : (found & (FULL | READ_ONLY)) != 0 ? RF_ANSWERS_READS
                                                            : RF_ANSWERS_READS | RF_TAKES_WRITES;
+        abilities[m] |= (found & RF_ALARM_ABSTAINS) != 0 ? RF_ABSTAINS : 0;
         for (size_t t = 0; t < N_TROUBLES; t++) { /* not those of later releases */
             verdict->any |= found & troubles[t].bit;
         }
@@ -276,7 +281,8 @@ static struct rf_availability judge_table(const struct verdict  *verdict,
     uint8_t *own = memcpy(abilities + verdict->n_members, abilities, verdict->n_members);
     for (size_t at = 0; (alarm = next_alarm(verdict, table->id, &at)) != NULL;) {
         own[alarm->member] &=
-            (uint8_t)(((alarm->of.severe & RF_ALARM_ENGINE_CLOSED) != 0 ? 0 : RF_ANSWERS_READS) |
+            (uint8_t)(RF_ABSTAINS |
+                      ((alarm->of.severe & RF_ALARM_ENGINE_CLOSED) != 0 ? 0 : RF_ANSWERS_READS) |
                       ((alarm->of.severe & RF_ALARM_ENGINE_FULL) != 0 ? 0 : RF_TAKES_WRITES));
     }
     return rf_availability_of(verdict->view, table, own);
