@@ -316,15 +316,23 @@ struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_t
     return taken;
 }
 
-/* Appends the file's text in lower case, without comments and white space, and a final NUL. False: it exists, but cannot be read. */
+/* Appends the file's text in lower case, without a byte order mark, comments and white space, and a final NUL. False: it exists, but
+ * cannot be read. */
 static bool read_bare_text(const char *path, struct rf_buf *text)
 {
     char  why[RF_FILE_WHY];
     FILE *file = rf_file_open(path, RF_FILE_PUBLIC, why);
     bool  good = file != NULL || (access(path, F_OK) != 0 && errno == ENOENT);
     bool  in_comment = false;
-    for (int c = 0, last = ' '; file != NULL && (c = getc(file)) != EOF; last = c) {
+    bool  has_begun = false;
+    for (int c = 0, last = ' '; file != NULL && (c = getc(file)) != EOF;) {
+        /* These are the bytes of the byte order marks of UTF-8 and UTF-16. The latter also has a NUL beside each ASCII character. */
+        if (c == 0 || (!has_begun && strchr("\xef\xbb\xbf\xfe\xff", c) != NULL)) {
+            continue;
+        }
+        has_begun = true;
         in_comment = c != '\n' && (in_comment || (c == '#' && isspace(last)));
+        last = c;
         if (!in_comment && c > ' ') {
             rf_buf_append(text, &(char){(char)tolower(c)}, 1);
         }

@@ -81,14 +81,15 @@ def test_a_mounted_directory_passes_revocations_on(site, node, tmp_path):
             process.terminate()
 
 
-@pytest.mark.parametrize("text", [None, "", "# none\n"], ids=["deleted", "empty", "comment"])
+@pytest.mark.parametrize("text", [None, b"", b"# none\n", b"\xef\xbb\xbf", "# none\n".encode("utf-8-sig"), "# none\n".encode("utf-16")],
+                         ids=["deleted", "empty", "comment", "bom", "bom-comment", "utf16-comment"])
 def test_a_file_without_tokens_revokes_them(text):
     with one_node() as cluster:
         node, file = cluster.nodes[0], cluster.dir / "tokens.yaml"
         assert status(node, cluster.token) == 200
         file.unlink()
         if text is not None:
-            file.write_text(text)
+            file.write_bytes(text)
         until(lambda: status(node, cluster.token) == 401, "the token is revoked", 20)
 
 
