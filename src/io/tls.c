@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/file.h"
 #include "io/crl_history.h"
+#include "io/pem_check.h"
 
 /* ---- Contexts ----------------------------------------------------------------------------- */
 
@@ -168,9 +169,31 @@ static int64_t earlier(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* The issuer of a node's or client's certificate must have a revocation list. The authorities above it are checked if they have one. */
-static int allow_missing_upper_crl(int valid, X509_STORE_CTX *store)
+/* Does any CRL of its issuer revoke the current certificate? OpenSSL consults only one of them, which with equal dates may be the older. */
+static bool is_on_any_crl(X509_STORE_CTX *store)
 {
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
+    X509 *certificate = X509_STORE_CTX_get_current_cert(store);
+    X509 *issuer = sk_X509_value(chain, X509_STORE_CTX_get_error_depth(store) + 1);
+    STACK_OF(X509_CRL) *lists =
+        issuer == NULL ? NULL : X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
+    bool found = false;
+    for (int i = 0; i < sk_X509_CRL_num(lists) && !found; i++) {
+        X509_CRL *list = sk_X509_CRL_value(lists, i);
+        found = X509_CRL_get0_by_cert(list, NULL, certificate) == 1 &&
+                X509_CRL_verify(list, X509_get0_pubkey(issuer)) == 1;
+    }
+    sk_X509_CRL_pop_free(lists, X509_CRL_free);
+    return found;
+}
+
+/* The issuer of a node's or client's certificate must have a revocation list. The authorities above it are checked if they have one. */
+static int judge_revocation(int valid, X509_STORE_CTX *store)
+{
+    if (valid == 1 && is_on_any_crl(store)) {
+        X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
+        return 0;
+    }
     if (valid == 0 && X509_STORE_CTX_get_error(store) == X509_V_ERR_UNABLE_TO_GET_CRL &&
         X509_STORE_CTX_get_error_depth(store) > 0) {
         X509_STORE_CTX_set_error(store, X509_V_OK);
@@ -196,12 +219,27 @@ static const X509 *root_of(const STACK_OF(X509) * chain)
     return sk_X509_value(chain, sk_X509_num(chain) - 1);
 }
 
+/* How many certificates of a verified chain, counted from its leaf, the other side has sent itself. The rest depend on the CA file. */
+static int count_sent(const STACK_OF(X509) * chain, const STACK_OF(X509) * sent)
+{
+    int n = 1;
+    for (bool found = true; found && n + 1 < sk_X509_num(chain); n += found) {
+        found = false;
+        for (int i = 0; i < sk_X509_num(sent) && !found; i++) {
+            found = EVP_PKEY_eq(X509_get0_pubkey(sk_X509_value(sent, i)),
+                                X509_get0_pubkey(sk_X509_value(chain, n))) == 1;
+        }
+    }
+    return n;
+}
+
 /* A resumed session is not verified again. So its ticket, which the server encrypts, says for how long the verification holds.
  * The intermediate authorities follow in DER, because a later list may revoke them. */
 struct validity {
     int64_t       chain_end_s;  /* since the epoch: the first certificate of the chain expires */
     int64_t       ticket_end_s; /* that, or an earlier end of a revocation list */
     struct ca_key root;         /* a later CA file may lack it */
+    int64_t       n_sent;       /* from count_sent */
 };
 
 #define FAR_S (INT64_C(1) << 40)
@@ -247,6 +285,7 @@ static void note_verified(SSL_SESSION *session, X509_STORE_CTX *store)
     struct validity validity = validity_of(store);
     struct rf_buf   note = {0};
     bool            whole = get_key(root_of(chain), &validity.root);
+    validity.n_sent = count_sent(chain, X509_STORE_CTX_get0_untrusted(store));
     rf_buf_append(&note, &validity, sizeof(validity));
     for (int i = 1; i + 1 < sk_X509_num(chain) && whole; i++) {
         unsigned char *der = NULL;
@@ -331,7 +370,7 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
         SSL_CTX_set_alpn_select_cb(context, choose_protocol, (void *)(uintptr_t)http1_only);
         SSL_CTX_set_num_tickets(context, 0); /* links live long: nothing to resume */
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
-                           allow_missing_upper_crl);
+                           judge_revocation);
     } else if (role == RF_TLS_HTTPS) {
         SSL_CTX_set_client_hello_cb(context, choose_groups, NULL);
         SSL_CTX_set_num_tickets(context, 1);
@@ -339,11 +378,11 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
         SSL_CTX_set_session_cache_mode(
             context, SSL_SESS_CACHE_OFF); /* judge_ticket would not see those sessions */
         SSL_CTX_set_session_ticket_cb(context, NULL, judge_ticket, NULL);
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, allow_missing_upper_crl);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, judge_revocation);
         SSL_CTX_set_cert_verify_callback(context, verify_client, NULL);
         SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN); /* clients have the CA */
     } else {
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, allow_missing_upper_crl);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, judge_revocation);
     }
 }
 
@@ -391,6 +430,7 @@ struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256]
     static const char what[] = "cannot use the revocation list";
     ERR_clear_error();
     RF_TRY(check_file(what, crl, RF_FILE_REVOKING, ret_why));
+    RF_TRY(rf_pem_check(crl, ret_why));
     X509_STORE  *store = SSL_CTX_get_cert_store(context);
     X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
     if (lookup == NULL || X509_load_crl_file(lookup, crl, X509_FILETYPE_PEM) < 1) {
@@ -446,17 +486,23 @@ static bool is_revoked(X509 *certificate, const SSL_CTX *context)
     return false;
 }
 
-static bool is_trusted(const struct ca_key *root, const SSL_CTX *context)
+static bool is_trusted(const struct ca_key *wanted, const SSL_CTX *context)
 {
     STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
     for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
         struct ca_key key;
         if (get_key(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i)), &key) &&
-            memcmp(key.sha256, root->sha256, sizeof(key.sha256)) == 0) {
+            memcmp(key.sha256, wanted->sha256, sizeof(key.sha256)) == 0) {
             return true;
         }
     }
     return false;
+}
+
+static bool has_ca(const X509 *authority, const SSL_CTX *context)
+{
+    struct ca_key key;
+    return get_key(authority, &key) && is_trusted(&key, context);
 }
 
 bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context)
@@ -474,9 +520,10 @@ bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context)
     const unsigned char *at = (const unsigned char *)note + sizeof(struct validity);
     const unsigned char *end = (const unsigned char *)note + size;
     bool revoked = !is_trusted(&validity.root, context) || is_revoked(certificate, context);
-    while (!revoked && at < end) {
+    for (int i = 1; !revoked && at < end; i++) {
         X509 *authority = d2i_X509(NULL, &at, end - at);
-        revoked = authority == NULL || is_revoked(authority, context);
+        revoked = authority == NULL || is_revoked(authority, context) ||
+                  (i >= validity.n_sent && !has_ca(authority, context));
         X509_free(authority);
     }
     ERR_clear_error();
@@ -497,10 +544,11 @@ const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context)
                           : "the certificate of its authority is revoked";
         }
     }
-    struct ca_key root;
-    return get_key(root_of(chain), &root) && is_trusted(&root, context)
-               ? NULL
-               : "its CA is no longer in tls.ca";
+    bool is_anchored = has_ca(root_of(chain), context);
+    for (int i = count_sent(chain, SSL_get_peer_cert_chain(ssl)); i + 1 < sk_X509_num(chain); i++) {
+        is_anchored = is_anchored && has_ca(sk_X509_value(chain, i), context);
+    }
+    return is_anchored ? NULL : "its CA is no longer in tls.ca";
 }
 
 uint64_t rf_tls_peer_end_ms(const SSL *ssl)
@@ -714,7 +762,7 @@ static uint32_t check_own_chain(SSL_CTX *context, const struct rf_tls_files *fil
     SSL_CTX_get0_chain_certs(context, &chain);
     if (store != NULL && X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context),
                                              SSL_CTX_get0_certificate(context), chain) == 1) {
-        X509_STORE_CTX_set_verify_cb(store, allow_missing_upper_crl);
+        X509_STORE_CTX_set_verify_cb(store, judge_revocation);
         error = X509_verify_cert(store) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(store);
     }
     if (error != X509_V_OK && X509_STORE_CTX_get_current_cert(store) != NULL) {
@@ -775,7 +823,7 @@ uint32_t rf_tls_check_node(const struct rf_tls_files *files, const char *cluster
     char     why[512];
     uint32_t faulty = 0;
     if (!rf_ok(check_file("cannot use the CA", files->ca, RF_FILE_REVOKING, why)) ||
-        !usable(files->ca, NULL, NULL, why)) {
+        !rf_ok(rf_pem_check(files->ca, why)) || !usable(files->ca, NULL, NULL, why)) {
         wrong(user, "ca", why);
         faulty |= RF_TLS_CA;
     }

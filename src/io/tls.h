@@ -58,10 +58,11 @@ bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
 /* Appends the serial number of the other side's certificate in hex, as `openssl x509 -serial` prints it. It must have shown one. */
 void rf_tls_put_serial(const SSL *ssl, struct rf_buf *to);
 /* Has the certificate that gave the client its role lost its trust? That is so if the context, which may be newer than the connection,
- * lacks its root CA, or has a CRL that revokes a certificate of its chain. Thread: that of the context. */
+ * lacks its root CA or an intermediate CA that the client has not sent, or has a CRL that revokes a certificate of its chain.
+ * Thread: that of the context. */
 bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context);
 /* Why an open connection with another node must end: a certificate of its chain has expired, a CRL of the context revokes it,
- * or the context lacks its root CA.
+ * or the context lacks its root CA or an intermediate CA that the node has not sent.
  * A constant; NULL: it may go on. Call it after the handshake. Thread: that of the context. */
 const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context);
 /* When the first certificate of the peer's chain expires, by the wall clock. */

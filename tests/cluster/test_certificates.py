@@ -49,10 +49,10 @@ class Authority:
         self.sign(folder / "ca", "basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign,cRLSign\n", **more)
         return Authority(folder, is_root=False)
 
-    def crl(self, *revoked, end=None):
+    def crl(self, *revoked, start=None, end=None):
         for crt in revoked:
             self.ca("-revoke", crt)
-        self.ca("-gencrl", "-crl_lastupdate", as_time(time.time() - 7200), "-crl_nextupdate", as_time(end or time.time() + 86400),
+        self.ca("-gencrl", "-crl_lastupdate", as_time(start or time.time() - 7200), "-crl_nextupdate", as_time(end or time.time() + 86400),
                 "-out", self.folder / "own.crl")
         return (self.folder / "own.crl").read_text()
 
@@ -375,3 +375,52 @@ def test_only_a_newer_crl_may_drop_a_revocation(node, root, tmp_path):
     root.ca("-gencrl", "-crldays", "1", "-out", crl)
     node.start()
     assert Session(node, client, VERSIONS[1]).status() == 200
+
+
+@pytest.mark.slow
+def test_a_removed_intermediate_ca(node, root, tmp_path):
+    """Connections that need it in the CA file end. A client that sends it itself goes on, as it could on a new connection."""
+    middle = root.below(tmp_path / "middle")
+    bare, peer = middle.sign(tmp_path / "a", f"subjectAltName=URI:{ROLE}\n"), middle.sign(tmp_path / "peer", f"subjectAltName=URI:{PEER}\n")
+    trust(node, middle)
+    reload(node)
+    sessions = [Session(node, cert, version) for cert in (bare, middle.issue(ROLE, tmp_path / "b")) for version in VERSIONS]
+    for session in sessions:
+        assert (session.status(), session.status()) == (200, 200) and session.socket.session_reused
+    link = Raw(node.peer_port, node.cluster.dir / "ca.crt", peer).send(hello("n9"))
+    assert link.socket.recv(4096), "the node says hello"
+    trust(node)
+    reload(node)
+    assert [session.send(STATUS).response()[0] for session in sessions] == [401, 401, 200, 200]
+    assert [session.status() for session in sessions] == [401, 401, 200, 200]
+    node.wait_log("its CA is no longer in tls.ca")
+    assert link.closed()
+
+
+@pytest.mark.slow
+def test_every_crl_of_an_issuer_counts(node, root, tmp_path):
+    """OpenSSL alone consults only one of several lists that have the same date."""
+    client, peer, kept = root.issue(ROLE, tmp_path / "client"), root.issue(PEER, tmp_path / "peer"), root.issue(ROLE, tmp_path / "kept")
+    issued = time.time() - 7200
+    lists = [root.crl(start=issued), root.crl(client[0], peer[0], start=issued)]
+    set_tls(node, "crl: crl.pem")
+    for order in (lists, lists[::-1]):
+        (node.dir / "crl.pem").write_text("".join(order))
+        reload(node)
+        assert [Session(node, cert, version).status() for cert in (client, kept) for version in VERSIONS] == [401, 401, 200, 200]
+        assert Raw(node.peer_port, node.cluster.dir / "ca.crt", peer).send(hello("n9")).closed()
+        node.wait_log("certificate revoked")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("setting", ["tls.crl", "tls.ca"])
+def test_an_indented_pem_block_is_refused(node, root, tmp_path, setting):
+    """OpenSSL would skip it without an error. A byte order mark and a block that is commented out are fine."""
+    file, text = node.dir / "file.pem", root.crl() if setting == "tls.crl" else (node.cluster.dir / "ca.crt").read_text()
+    node.configure({setting: "file.pem"})
+    file.write_text("\ufeff" + text + "".join("# " + line for line in text.splitlines(True)))
+    reload(node)
+    file.write_text(text + " " + text)
+    answer = node.request("POST", "/admin/v1/config/reload")
+    assert answer.status_code == 422 and setting in answer.json()["problems"]
+    assert f"-----BEGIN in line {len(text.splitlines()) + 1} " in answer.json()["problems"]
