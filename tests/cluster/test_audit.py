@@ -294,3 +294,16 @@ def test_no_restore_makes_a_copy_that_is_not_audited(cluster):
         restoring = {"backup": "b", "source": f"one.{source}.0123456789abcdef", "id": "a1", "units": 1, "done": [0]}
         return cluster.nodes[0].request("PUT", f"/admin/v1/tables/{copy}", json={"version": 1, "table": copy, "restoring": restoring}).status_code
     assert [begin(*pair) for pair in (("cards", "bare"), ("cards", "r_half"), ("r_1", "r_2"), ("default", "bare"))] == [409, 409, 200, 200]
+
+
+@pytest.mark.slow
+def test_the_trial_of_a_restore_refuses_a_copy_that_is_not_audited(cluster):
+    """Before it drops a table, the command line of 0.4.0 looks it up, and then has the new definition checked under a trial name."""
+    node = cluster.nodes[0]
+
+    def check(source, copy):
+        restoring = {"backup": "b", "source": f"{source}.0123456789abcdef", "id": "a1", "units": 1, "done": [0]}
+        node.request("GET", f"/admin/v1/tables/{copy}")
+        return node.request("POST", "/admin/v1/tables/restore-a1/check", json={"version": 1, "table": "restore-a1", "restoring": restoring}).status_code
+    pairs = (("one.cards", "default"), ("one.cards", "cards"), ("one.r_1", "r_9"), ("all.cards", "default"), ("one.default", "other"))
+    assert [check(*pair) for pair in pairs] == [409, 200, 200, 200, 200]

@@ -385,7 +385,9 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
     bool                            loses = false;
     for (size_t t = 0; t < plan->n_targets; t++) {
         struct rf_target *target = &plan->targets[t];
-        if (!(rf_target_check(worker, target) || rf_fail_for_table(worker, target->name)) ||
+        if (!(rf_target_check(worker, target,
+                              rf_cli_is_true(plan->inventory, "takes_restored_from")) ||
+              rf_fail_for_table(worker, target->name)) ||
             !check_name(worker, plan, target, &loses)) {
             return false;
         }

@@ -72,12 +72,18 @@ bool rf_target_continues(const struct rf_target *target)
     return same;
 }
 
-/* Under a name that no table has, since the one in the way may still be there. */
-bool rf_target_check(struct rf_worker *worker, const struct rf_target *target)
+/* Under a name that no table has, since the one in the way may still be there. The trial names the real table among its origins, so
+ * that the node judges its auditing correctly even if a proxy has sent rf_target_look elsewhere. */
+bool rf_target_check(struct rf_worker *worker, const struct rf_target *target, bool takes_origins)
 {
-    char name[64];
+    char             name[64];
+    struct rf_target trial = *target;
+    if (takes_origins && trial.origins.n < RF_ADDRESSES_MAX) {
+        snprintf(trial.origins.list[trial.origins.n++], sizeof(trial.origins.list[0]), "%s",
+                 target->name);
+    }
     rf_restoring_trial_name(&target->restoring, name);
-    return send_definition(worker, target, name, &target->restoring,
+    return send_definition(worker, &trial, name, &target->restoring,
                            (struct rf_http_call){.method = "POST", .target = "/check"});
 }
 

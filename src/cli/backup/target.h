@@ -35,8 +35,8 @@ struct rf_target {
 bool rf_target_look(struct rf_worker *worker, struct rf_target *target);
 /* Has the table, which is RF_TARGET_OURS, the definition that this run would give it? */
 bool rf_target_continues(const struct rf_target *target);
-/* Would the cluster take the definition? Changes nothing. */
-bool rf_target_check(struct rf_worker *worker, const struct rf_target *target);
+/* Would the cluster take the definition? Changes nothing. @param takes_origins all nodes know `restored_from` */
+bool rf_target_check(struct rf_worker *worker, const struct rf_target *target, bool takes_origins);
 /* Sets *ret_empty if the open table of that name has no item, or if another share has just replaced it; the state then says so. */
 bool rf_target_is_empty(struct rf_worker *worker, struct rf_target *target, bool *ret_empty);
 /* Makes the table, or goes on with the one that an earlier run or another share has made.

@@ -2,11 +2,14 @@
 #include <stdio.h>
 
 #include "base/name.h"
+#include "base/mem.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
 #include "server/api/admin/table_stats.h"
 #include "server/api/table_lookup.h"
+#include "server/catalog/audited.h"
+#include "server/http/connection.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
 
@@ -81,6 +84,10 @@ static const struct rf_server_table *take_table(struct rf_exchange *exchange)
 
 void rf_api_table_get(struct rf_exchange *exchange)
 {
+    if (exchange->conn != NULL) {
+        snprintf(exchange->conn->last_table, sizeof(exchange->conn->last_table), "%.*s",
+                 (int)exchange->captured[0].size, (const char *)exchange->captured[0].data);
+    }
     const struct rf_server_table *table = take_table(exchange);
     struct rf_buf                 body = {0};
     if (table != NULL) {
@@ -115,6 +122,40 @@ bool rf_api_table_exists(const struct rf_exchange *exchange)
     return rf_catalog_find(&exchange->host->base.server->catalog, name) != NULL;
 }
 
+/* Before a restore drops a table, it has the new definition checked under a trial name. Whether the copy will be audited depends on its
+ * real name, which release 0.4.0 reveals only by looking that table up just before. Without such a look-up, the copy must name its
+ * source in `restored_from`. If the copy would not be audited, this answers the exchange and returns true. */
+static bool refuse_unaudited_trial(struct rf_exchange *exchange, struct rf_slice text)
+{
+    struct rf_table_config *config = RF_NEW(struct rf_table_config);
+    struct rf_document      document = {0};
+    struct rf_problems      problems = {0};
+    char                    trial[64], why[320] = "out of memory";
+    enum rf_rc              rc = config == NULL ? RF_NO_MEMORY : RF_OK;
+    if (config != NULL &&
+        rf_ok(rf_table_config_parse("definition", text, config, &document, &problems))) {
+        const char *name = exchange->conn == NULL ? "" : exchange->conn->last_table;
+        const struct rf_server_table *present =
+            rf_catalog_find(&exchange->host->base.server->catalog, name);
+        bool resumes = present != NULL &&
+                       strcmp(present->config.restoring.source, config->restoring.source) == 0;
+        rf_restoring_trial_name(&config->restoring, trial);
+        if (strcmp(config->table, trial) == 0 && !resumes &&
+            !rf_restoring_is_of_all(&config->restoring)) {
+            snprintf(config->table, sizeof(config->table), "%s", name);
+            rc = rf_audit_is_evaded(&exchange->host->audit.config, NULL, config, why) ? RF_CONFLICT
+                                                                                      : RF_OK;
+        }
+    }
+    if (rc != RF_OK) {
+        rf_exchange_problem(exchange, rc, why, NULL);
+    }
+    rf_problems_fini(&problems);
+    rf_document_free(&document);
+    rf_mem_free(config);
+    return rc != RF_OK;
+}
+
 static void take_definition(struct rf_exchange *exchange, bool dry_run)
 {
     char name[RF_NAME_MAX + 1];
@@ -130,10 +171,10 @@ static void take_definition(struct rf_exchange *exchange, bool dry_run)
     }
     struct rf_buf   space = {0};
     struct rf_slice text = rf_api_body_as_yaml(exchange->body, &space);
-    if (dry_run) {
-        rf_api_check_definition(exchange, name, text);
-    } else {
+    if (!dry_run) {
         change_table(exchange, RF_TOPOLOGY_DEFINE, name, text);
+    } else if (!refuse_unaudited_trial(exchange, text)) {
+        rf_api_check_definition(exchange, name, text);
     }
     rf_buf_fini(&space);
 }
