@@ -6,7 +6,7 @@
 #include "base/rc.h"
 
 #define RF_RESTORED_FILE "restored"
-/* A second file, for a restore of the whole cluster. It has this line, followed by the snapshots' count of restores (ring/map_rights.h). */
+/* A second file, for a restore of the whole cluster. It has this line, followed by the number of the snapshots' last deactivation (ring/map_rights.h). */
 #define RF_RESTORED_RIGHTS_FILE "restored.rights"
 #define RF_RESTORED_RIGHTS_HEAD "format 1\nrestores "
 /* A restore of the whole cluster adds this to each node's generation: above every run in which the others may have met the node. */

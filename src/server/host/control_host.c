@@ -602,6 +602,7 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
     } else if (event.as.message.kind == RF_MSG_REPORT || event.as.message.kind == RF_MSG_COLLECT ||
                event.as.message.kind == RF_MSG_COLLECT_ACK) {
         rf_reports_take(host, &event.as.message);
+        rf_restored_rights_hear(host);
         rf_blob_drop(event.as.message.row.blob);
         return;
     } else if (rf_restored_rights_hold_admission(host, &event.as.message)) {

@@ -219,6 +219,7 @@ static struct rf_message make_report(struct rf_control_host *host, uint32_t self
     rf_figures_encode(body, &host->reports.meter.figures);
     rf_versions_encode(&host->base.server->catalog, body);
     rf_region_lags_encode(host, body);
+    rf_restored_rights_encode(host, body);
     struct rf_slice report =
         body->failed ? rf_slice(NULL, 0) : rf_slice(body->data + at, body->size - at);
     keep_report(host, self, report, 0);

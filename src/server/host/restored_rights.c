@@ -8,19 +8,37 @@
 #include "base/text.h"
 #include "format/codec.h"
 #include "format/restored.h"
+#include "io/clock.h"
 #include "io/fs_posix.h"
 #include "ring/map_rights.h"
 #include "server/catalog/rights.h"
+#include "server/host/apply_map.h"
 #include "server/host/control_host.h"
 #include "storage/file/whole_file.h"
 
-static bool parse_file(struct rf_slice text, uint64_t *ret_restores)
+#define CONFIRMED_HEAD "confirmed "
+#define DOUBT_TICKS                                                                                \
+    4u /* to wait for a confirmation, before the node deactivates everything itself */
+
+/* Takes a line with this beginning and a number from the text. */
+static bool take_number(struct rf_slice *text, const char *head, uint64_t *ret_number)
 {
-    struct rf_slice head = rf_slice_str(RF_RESTORED_RIGHTS_HEAD);
-    return text.size > head.size && rf_slice_starts_with(text, head) &&
-           text.data[text.size - 1] == '\n' &&
-           rf_slice_number(rf_slice(text.data + head.size, text.size - head.size - 1),
-                           ret_restores);
+    size_t n = strlen(head);
+    if (!rf_slice_starts_with(*text, rf_slice_str(head))) {
+        return false;
+    }
+    const uint8_t *digits = text->data + n, *end = memchr(digits, '\n', text->size - n);
+    if (end == NULL) {
+        return false;
+    }
+    *text = rf_slice(end + 1, (size_t)(text->data + text->size - end - 1));
+    return rf_slice_number(rf_slice(digits, (size_t)(end - digits)), ret_number);
+}
+
+static bool parse_file(struct rf_slice text, uint64_t *ret_restores, uint64_t *ret_confirmed)
+{
+    return take_number(&text, RF_RESTORED_RIGHTS_HEAD, ret_restores) &&
+           (text.size == 0 || take_number(&text, CONFIRMED_HEAD, ret_confirmed)) && text.size == 0;
 }
 
 void rf_restored_rights_load(struct rf_restored_rights *self, const struct rf_node_config *config,
@@ -37,7 +55,7 @@ void rf_restored_rights_load(struct rf_restored_rights *self, const struct rf_no
         return;
     }
     if (rf_ok(rf_whole_file_read(rf_fs_posix(), path, &text)) &&
-        parse_file(rf_buf_slice(&text), &restores)) {
+        parse_file(rf_buf_slice(&text), &restores, &self->confirmed)) {
         self->restores = restores + 1;
     } else {
         rf_problem(
@@ -49,16 +67,85 @@ void rf_restored_rights_load(struct rf_restored_rights *self, const struct rf_no
     rf_buf_fini(&text);
 }
 
+/* A higher number than that of the node's snapshots proves nothing: it may come from another node's newer snapshots, together with
+ * tokens that were activated and then revoked. */
 static bool is_pending(const struct rf_control_host *host, const struct rf_map *map)
 {
-    return rf_map_restores(map) < host->base.server->restored_rights.restores;
+    const struct rf_restored_rights *self = &host->base.server->restored_rights;
+    return self->restores != 0 && (self->confirmed == 0 || self->confirmed != rf_map_restores(map));
+}
+
+void rf_restored_rights_encode(const struct rf_control_host *host, struct rf_buf *body)
+{
+    const struct rf_map *map = rf_control_map(host->control);
+    if (host->view != NULL && rf_map_restores(map) != 0 && !is_pending(host, map)) {
+        rf_put_u64(body, RF_RESTORED_RIGHTS_REPORT_ID);
+        rf_put_u64(body, rf_map_restores(map));
+    }
+}
+
+/* Has a member reported that the deactivation with this number is in effect? One that waits for its own reports none. */
+static bool is_reported(struct rf_control_host *host, uint64_t number)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < rf_control_n_members(host->control) && !found; i++) {
+        uint64_t reported = 0;
+        found = rf_reports_lag(&host->reports, rf_control_member(host->control, i),
+                               RF_RESTORED_RIGHTS_REPORT_ID, &reported) &&
+                reported == number;
+    }
+    return found;
+}
+
+static void save(const struct rf_server *server)
+{
+    char text[96];
+    snprintf(text, sizeof(text), RF_RESTORED_RIGHTS_HEAD "%llu\n" CONFIRMED_HEAD "%llu\n",
+             (unsigned long long)(server->restored_rights.restores - 1),
+             (unsigned long long)server->restored_rights.confirmed);
+    struct rf_result result = rf_whole_file_write(rf_fs_posix(), server->config.node.data_dir,
+                                                  RF_RESTORED_RIGHTS_FILE, rf_slice_str(text));
+    if (!rf_ok(result)) {
+        rf_log(RF_LOG_WARN, "deactivation_not_saved",
+               "why=\"%s\" text=\"cannot write " RF_RESTORED_RIGHTS_FILE "; after a restart, the "
+               "node may deactivate all roles and tokens again\"",
+               rf_rc_text(result.rc));
+    }
+}
+
+/* Ends the wait if the map's deactivation is this node's own, or a member confirms it. Returns whether it has ended just now. */
+static bool confirm(struct rf_control_host *host, const struct rf_map *map)
+{
+    struct rf_restored_rights *self = &host->base.server->restored_rights;
+    uint64_t                   number = rf_map_restores(map);
+    if (!is_pending(host, map) || number < self->restores ||
+        (number != self->proposed && !is_reported(host, number))) {
+        return false;
+    }
+    self->confirmed = number;
+    self->is_requested = self->has_met_all = false;
+    save(host->base.server);
+    for (uint32_t i = 0; number == self->proposed && i < rf_control_n_members(host->control); i++) {
+        if (rf_control_alive(host->control, i)) {
+            rf_reports_hurry(host, rf_control_member(host->control, i)->node);
+        }
+    }
+    return true;
+}
+
+void rf_restored_rights_hear(struct rf_control_host *host)
+{
+    if (host->view != NULL && confirm(host, rf_control_map(host->control))) {
+        host->base.server->catalog.rights.digest = 0; /* the same map now gives other rights */
+        rf_apply_rights(host);
+    }
 }
 
 bool rf_restored_rights_follow(struct rf_control_host *host, const struct rf_map *map)
 {
     struct rf_catalog *catalog = &host->base.server->catalog;
     struct rf_map      next = {0};
-    if (!is_pending(host, map)) {
+    if (confirm(host, map) || !is_pending(host, map)) {
         return rf_rights_follow(catalog, map);
     }
     bool good = rf_ok(rf_map_copy(map, &next)) &&
@@ -141,8 +228,13 @@ static void give(struct rf_control_host *host, enum rf_topology_command command)
         .task.release = release, .changes = &ask->change, .n_changes = 1, .write = end_command};
     ask->change.command = command;
     if (command == RF_TOPOLOGY_GRANT) {
+        /* With the time, no earlier deactivation has the same number, not even one that this node's snapshots do not know. */
+        uint64_t least = rf_map_restores(rf_control_map(host->control)) + 1;
+        uint64_t now_ms = rf_clock_now().wall_ms;
+        least = least > self->restores ? least : self->restores;
+        self->proposed = least > now_ms ? least : now_ms;
         ask->change.entry =
-            rf_map_entry_make(RF_RIGHTS_RESTORES, rf_slice_str(rf_decimal(digits, self->restores)),
+            rf_map_entry_make(RF_RIGHTS_RESTORES, rf_slice_str(rf_decimal(digits, self->proposed)),
                               rf_slice(NULL, 0));
     }
     self->is_asking = command != RF_TOPOLOGY_GRANT || ask->change.entry.blob != NULL;
@@ -155,6 +247,12 @@ void rf_restored_rights_tick(struct rf_control_host *host)
 {
     struct rf_restored_rights *self = &host->base.server->restored_rights;
     if (self->is_asking || host->stopping || !is_pending(host, rf_control_map(host->control))) {
+        return;
+    }
+    uint64_t number = rf_map_restores(rf_control_map(host->control));
+    self->n_doubts = number == self->doubted ? self->n_doubts + (self->n_doubts < DOUBT_TICKS) : 0;
+    self->doubted = number;
+    if (number >= self->restores && self->n_doubts < DOUBT_TICKS) {
         return;
     }
     /* Members count as alive from the start, so is_due means something only after they have answered. */
