@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 /* What a right takes in a map besides its name and text. */
 #define OVERHEAD 8u
@@ -39,6 +40,21 @@ uint64_t rf_map_restores(const struct rf_map *map)
 {
     uint64_t n = 0;
     return rf_slice_number(rf_map_right_text(map, RF_RIGHTS_RESTORES), &n) ? n : 0;
+}
+
+bool rf_map_right_is_note(const char *name)
+{
+    return strcmp(name, RF_RIGHTS_RESTORES) == 0 ||
+           rf_slice_starts_with(rf_slice_str(name), rf_slice_str(RF_RIGHTS_RECEIPT));
+}
+
+void rf_map_receipt_name(const char *name, struct rf_slice text,
+                         char ret_name[RF_RIGHT_NAME_MAX + 1])
+{
+    char        digits[RF_DECIMAL_SIZE];
+    const char *hash = rf_decimal(digits, rf_hash64(text, rf_hash64(rf_slice_str(name), 0)));
+    memcpy(ret_name, RF_RIGHTS_RECEIPT, sizeof(RF_RIGHTS_RECEIPT));
+    memcpy(ret_name + strlen(RF_RIGHTS_RECEIPT), hash, strlen(hash) + 1);
 }
 
 /* ---- The next map --------------------------------------------------------------------------- */
@@ -102,8 +118,7 @@ static void deactivate_all(struct rf_map *map)
     for (uint32_t i = 0; i < map->n_rights; i++) {
         char  *name = map->rights[i].name;
         size_t size = strlen(name);
-        if (!is_inactive(name) && strcmp(name, RF_RIGHTS_RESTORES) != 0 &&
-            size < RF_RIGHT_NAME_MAX) {
+        if (!is_inactive(name) && !rf_map_right_is_note(name) && size < RF_RIGHT_NAME_MAX) {
             memmove(name + 1, name, size + 1);
             name[0] = RF_RIGHT_INACTIVE[0];
         }
@@ -139,6 +154,23 @@ static const char *set_text(struct rf_map *map, const char *name, struct rf_slic
     return NULL;
 }
 
+/* Adds an inactive role or token with its receipt, or neither. */
+static const char *offer(struct rf_map *map, const char *name, struct rf_slice text)
+{
+    char receipt[RF_RIGHT_NAME_MAX + 1];
+    rf_map_receipt_name(name, text, receipt);
+    bool        is_new = find(map, receipt) == NULL;
+    const char *why = is_new ? set_text(map, receipt, rf_slice_str("1")) : NULL;
+    if (why != NULL) {
+        return why;
+    }
+    why = set_text(map, name, text);
+    if (why != NULL && is_new) {
+        take_away(map, find(map, receipt));
+    }
+    return why;
+}
+
 const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice text)
 {
     struct rf_map_right *right = find(map, name);
@@ -153,7 +185,7 @@ const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice t
     } else if (activates) {
         memmove(right->name, right->name + 1, strlen(right->name));
     } else {
-        why = set_text(map, name, text);
+        why = is_inactive(name) ? offer(map, name, text) : set_text(map, name, text);
     }
     map->epoch += why == NULL;
     return why;

@@ -17,8 +17,12 @@
 #define RF_RIGHT_INACTIVE "~"
 /* The text that activates an inactive role or token, when it is granted to its name. */
 #define RF_RIGHT_ACTIVATE "activate"
-/* The name of an entry whose text counts, in decimal, how often the cluster has been restored from snapshots. */
+/* The name of an entry whose text is a decimal number. It identifies the last deactivation after a restore from snapshots, and grows
+ * with each one. */
 #define RF_RIGHTS_RESTORES "restores"
+/* The prefix of receipts. A receipt records that a backup has brought a role or token, so that a later restore cannot bring it again
+ * after it was removed. Its text has no meaning. */
+#define RF_RIGHTS_RECEIPT "had/"
 
 struct rf_map_right {
     char            name[RF_RIGHT_NAME_MAX + 1];
@@ -31,8 +35,13 @@ uint64_t rf_map_right_digest(const struct rf_map *map, const char *name);
 struct rf_slice rf_map_right_text(const struct rf_map *map, const char *name);
 /* The number in RF_RIGHTS_RESTORES; 0 without that entry. */
 uint64_t rf_map_restores(const struct rf_map *map);
+/* Is the entry neither a role nor a token, but RF_RIGHTS_RESTORES or a receipt? */
+bool rf_map_right_is_note(const char *name);
+/* The name of the receipt for an inactive role or token with this text. */
+void rf_map_receipt_name(const char *name, struct rf_slice text,
+                         char ret_name[RF_RIGHT_NAME_MAX + 1]);
 /* The next map (as in map.h), in which the name has this text; an empty one removes it. An active role or token replaces the inactive one
- * of its name. Granting RF_RIGHTS_RESTORES makes all roles and tokens inactive. */
+ * of its name, and an inactive one gets its receipt. Granting RF_RIGHTS_RESTORES makes all roles and tokens inactive. */
 const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice text);
 
 /* ---- Parts of the functions of map.h that are about rights. */

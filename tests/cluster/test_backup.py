@@ -291,11 +291,19 @@ def test_a_unit_begins_afresh(site, node, tmp_path):
     assert size_of(tmp_path) < 2.5 * last["bytes"] and backup("verify", "--from", tmp_path)["problems"] == []
 
 
+@pytest.fixture
+def new_site():
+    """A cluster that has revoked no token, since no restore would bring that one back."""
+    with Cluster(4) as one:
+        yield one
+
+
 @pytest.mark.scenario
 @pytest.mark.parametrize("kind", ["plain", "encrypted"])
 @pytest.mark.parametrize("kept", ["1", *(pytest.param(one, marks=pytest.mark.slow) for one in ("f701b920", "2", "8fd73e1c")), "c3cc3f2f"])
-def test_a_kept_repository(site, node, tmp_path, kept, kind):
+def test_a_kept_repository(new_site, tmp_path, kept, kind):
     """tests/stored/README.md says what it has."""
+    site, node = new_site, new_site.nodes[0]
     with tarfile.open(pathlib.Path(__file__).parents[1] / f"stored/backups/{kept}.tar.gz") as archive:
         archive.extractall(tmp_path)
     place = ("--from", tmp_path / kind, *(("--encryption-key", tmp_path / "key") if kind == "encrypted" else ()))
@@ -306,5 +314,5 @@ def test_a_kept_repository(site, node, tmp_path, kept, kind):
         assert "stored-app" in backup("restore", *place, "--name", name, "--replace", cluster=site)["inactive_tokens"]
         assert {table: listed(node, table) for table in tables} == tables
     site.ask(node, "token", "activate", "stored-app")
-    site.ask(node, "token", "revoke", "stored-app")  # each archive has another one of this name
+    site.ask(node, "token", "revoke", "stored-app")
     assert backup("prune", *place, "--keep", "0s")["removed"] == ["first"] and backup("verify", *place)["problems"] == []

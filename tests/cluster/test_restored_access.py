@@ -1,4 +1,5 @@
 """No restore brings back access that was revoked after the backup or snapshot. Saved roles and tokens wait until an operator activates them."""
+import hashlib
 import json
 import shutil
 import subprocess
@@ -231,3 +232,101 @@ def test_one_restored_node_learns_the_revocations_before_it_serves(cluster):
     start_watched((n3,), clients[1:])
     wait_ready(n3)
     until(lambda: statuses(n3, clients) == [200, 401, 401], "n3 serves")
+
+
+def restore_all(cluster):
+    each(Node.kill, cluster.nodes)
+    for node in cluster.nodes:
+        restore(node, "--whole-cluster")
+
+
+def test_an_inactive_role_still_hides_one_in_the_tokens_file(tmp_path):
+    """A backup that is restored afterwards does not call the inactive tokens revoked."""
+    with Cluster(1) as cluster:
+        node, file, web = cluster.nodes[0], cluster.dir / "tokens.yaml", Client(cluster, "web")
+        file.write_text(file.read_text() + f"  - {{id: web, role: web, sha256: {hashlib.sha256(b'web').hexdigest()}}}\n"
+                        "roles:\n  web: {tables: [default], allow: [read, write]}\n")
+        clients = grant(cluster)
+        set_role(node, "web", allow=["read"])
+        run("create", "--to", tmp_path / "backups", cluster=cluster)
+        take_snapshots(cluster)
+        restore_all(cluster)
+        start_watched((node,), clients)
+        assert web.item(node, "PUT", "k", data="w").status_code == 403
+        assert node.request("POST", "/admin/v1/config/reload").ok and web.item(node, "PUT", "k", data="w").status_code == 403
+        wait_ready(node)
+        said = run("restore", "--from", tmp_path / "backups", "--replace", cluster=cluster).stderr
+        assert "revoked it" not in said and said.count("an inactive token of this name") == 3
+        cluster.ask(node, "role", "activate", "web")
+        assert statuses(node, [web]) == [200] and web.item(node, "PUT", "k", data="w").status_code == 403
+
+
+def test_snapshots_from_before_and_after_an_earlier_restore(cluster):
+    """The deactivation that is recorded in the newer snapshots does not count for this restore."""
+    n1, n2, n3 = cluster.nodes
+    clients = grant(cluster)
+    take_snapshots(cluster)
+    shutil.copytree(n1.dir / "backup", n1.dir / "older")
+    restore_all(cluster)
+    start_watched(cluster.nodes, clients)
+    cluster.ask(n1, "token", "activate", "--all")
+    until(lambda: all(statuses(node, clients) == [200] * 3 for node in cluster.nodes), "the tokens work")
+    make_token(cluster, n1, "newer", "admin")
+    take_snapshots(cluster)
+    shutil.rmtree(n1.dir / "backup")
+    (n1.dir / "older").rename(n1.dir / "backup")
+    restore_all(cluster)
+    start_watched((n1, n2), clients)
+    until(lambda: "newer" in names(n1, "tokens") + names(n1, "tokens", "inactive"), "n1 has the newer map")
+    assert statuses(n1, clients) == [401] * 3
+    start_watched((n3,), clients)
+    cluster.ask(n1, "token", "activate", "kept")
+    until(lambda: all(statuses(node, clients) == [200, 401, 401] for node in cluster.nodes), "only that token works")
+
+
+def add_inactive(node, *tokens):
+    for number, (name, role) in enumerate(tokens):
+        assert node.request("PUT", f"/admin/v1/tokens/{name}/inactive", json={"role": role, "sha256": f"{number:064}"}).ok
+
+
+def test_a_role_with_an_inactive_token_cannot_be_removed():
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        assert node.request("PUT", "/admin/v1/roles/shop/inactive", json={"tables": ["t"], "allow": ["read"]}).ok
+        add_inactive(node, ("shop-1", "shop"))
+        assert "'shop-1'" in cluster.ask(node, "role", "rm", "shop", code=1)
+        cluster.ask(node, "role", "activate", "shop")
+        assert "'shop-1'" in cluster.ask(node, "role", "rm", "shop", code=1)
+        cluster.ask(node, "token", "revoke", "shop-1")
+        cluster.ask(node, "role", "rm", "shop")
+
+
+def test_a_token_without_its_role_keeps_no_other_inactive():
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        add_inactive(node, ("first", "lost"), ("second", "monitor"))
+        said = cluster.ask(node, "token", "activate", "--all", code=1)
+        assert "'first'" in said and "'lost'" in said and names(node, "tokens") == ["second"]
+
+
+def test_a_second_restore_does_not_offer_what_was_revoked_since_the_first(tmp_path):
+    """That includes a token that the new cluster had in its tokens file. A newer backup still brings its new tokens."""
+    with Cluster(1) as old, Cluster(1) as new:
+        node, file = new.nodes[0], new.dir / "tokens.yaml"
+        grant(old)
+        assert old.nodes[0].request("PUT", "/admin/v1/tokens/filed", json={"role": "admin", "sha256": "cd" * 32}).ok
+        run("create", "--to", tmp_path / "backups", cluster=old)
+        first = file.read_text()
+        file.write_text(first + f"  - {{id: filed, role: admin, sha256: {'cd' * 32}}}\n")
+        assert node.request("POST", "/admin/v1/config/reload").ok
+        run("restore", "--from", tmp_path / "backups", cluster=new)
+        new.ask(node, "token", "activate", "revoked")
+        revoke(new)
+        file.write_text(first)
+        new.restart()
+        run("restore", "--from", tmp_path / "backups", "--replace", cluster=new)
+        assert names(node, "tokens", "inactive") == ["kept"] and names(node, "roles", "inactive") == []
+        make_token(old, old.nodes[0], "later", "admin")
+        run("create", "--to", tmp_path / "backups", cluster=old)
+        run("restore", "--from", tmp_path / "backups", "--replace", cluster=new)
+        assert names(node, "tokens", "inactive") == ["kept", "later"]

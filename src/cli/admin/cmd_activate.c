@@ -62,11 +62,18 @@ static int choose_named(const struct rf_cli *cli, struct kind *named, struct kin
     return RF_EXIT_OK;
 }
 
+/* Did the node refuse one role or token? The others can then still be activated. */
+static bool is_refusal(int code)
+{
+    return code == RF_EXIT_FAILED || code == RF_EXIT_NOT_FOUND;
+}
+
 /* Adds the names to `activated`, and returns the exit code. */
 static int activate_chosen(struct rf_cli *cli, const struct kind *kind, json_t *activated)
 {
     const char *name = NULL;
     json_t     *unused = NULL;
+    int         outcome = RF_EXIT_OK;
     json_object_foreach (kind->chosen, name, unused) {
         char    target[128];
         json_t *answer = NULL;
@@ -74,14 +81,19 @@ static int activate_chosen(struct rf_cli *cli, const struct kind *kind, json_t *
         int code = rf_cli_fetch(cli, "POST", target, rf_slice(NULL, 0), &answer);
         json_decref(answer);
         if (code != RF_EXIT_OK) {
-            return code;
+            rf_notice("could not activate the %s %s", kind->word, name);
+            if (!is_refusal(code)) {
+                return code;
+            }
+            outcome = code;
+            continue;
         }
         json_array_append_new(activated, json_string(name));
         if (!cli->json) {
             printf("%s %s is active\n", kind->word, name);
         }
     }
-    return RF_EXIT_OK;
+    return outcome;
 }
 
 static int activate(struct rf_cli *cli, bool names_tokens)
@@ -96,10 +108,13 @@ static int activate(struct rf_cli *cli, bool names_tokens)
         (void)choose(&roles, NULL);
         (void)choose(&tokens, NULL);
     }
-    code =
-        code != RF_EXIT_OK ? code : activate_chosen(cli, &roles, json_object_get(report, "roles"));
-    code = code != RF_EXIT_OK ? code
-                              : activate_chosen(cli, &tokens, json_object_get(report, "tokens"));
+    if (code == RF_EXIT_OK) {
+        code = activate_chosen(cli, &roles, json_object_get(report, "roles"));
+        int next = code == RF_EXIT_OK || is_refusal(code)
+                       ? activate_chosen(cli, &tokens, json_object_get(report, "tokens"))
+                       : code;
+        code = next != RF_EXIT_OK ? next : code;
+    }
     if (code == RF_EXIT_OK && cli->json) {
         code = rf_cli_print_json(json_incref(report));
     } else if (code == RF_EXIT_OK &&

@@ -42,6 +42,7 @@ static json_t *find_same(const json_t *list, const json_t *right, const char *me
 struct attempt {
     struct rf_worker *worker;
     const json_t     *catalog, *inventory;
+    const json_t     *inactive; /* the cluster's inactive tokens */
     json_t           *report;
     bool              is_own;  /* the backup is of this cluster, which knows what it has revoked */
     bool              insists; /* a conflict is a failure, which may end with another attempt */
@@ -52,8 +53,10 @@ static void report_name(const struct attempt *attempt, const char *list, const c
     json_array_append_new(json_object_get(attempt->report, list), json_string(name));
 }
 
-/* Adds an inactive role or token. A refusal only gets a notice, because it must not keep the tables closed. */
-static bool put(const struct attempt *attempt, const char *kind, const char *name, json_t *right)
+/* Adds an inactive role or token. A refusal only gets a notice, because it must not keep the tables closed.
+ * @param is_present the cluster has the token, and only notes that a backup has brought it */
+static bool put(const struct attempt *attempt, const char *kind, const char *name, json_t *right,
+                bool is_present)
 {
     struct rf_worker *worker = attempt->worker;
     struct rf_buf     path = {0};
@@ -71,13 +74,13 @@ static bool put(const struct attempt *attempt, const char *kind, const char *nam
     uint32_t status = worker->client.result.status;
     bool     refused =
         !good && (status == 404 || status == 422 || (status == 409 && !attempt->insists));
-    if (refused) {
+    if (refused && !is_present) {
         rf_notice("the %s %s is not restored: %s", kind, name,
                   status == 404 ? "that needs nodes of release 0.5.0 or later"
                                 : worker->error.text);
-    } else if (!good) {
+    } else if (!good && !refused) {
         rf_err_wrap(&worker->error, "%s %s", kind, name);
-    } else {
+    } else if (!is_present) {
         snprintf(list, sizeof(list), "inactive_%ss", kind);
         report_name(attempt, list, name);
     }
@@ -101,7 +104,7 @@ static bool restore_role(const struct attempt *attempt, json_t *role)
         report_name(attempt, "roles", name);
         return true;
     }
-    return attempt->is_own || put(attempt, "role", name, role);
+    return attempt->is_own || put(attempt, "role", name, role, false);
 }
 
 /* Why the token is left out; NULL: it is not. With another role of the same name it would have other rights than it had. */
@@ -130,14 +133,17 @@ static bool restore_token(const struct attempt *attempt, json_t *token)
     const char *id = rf_cli_text(token, "id");
     if (find_same(json_object_get(attempt->inventory, "tokens"), token, "sha256") != NULL) {
         report_name(attempt, "tokens", id);
-        return true;
+        return attempt->is_own || !rf_name_check(id) || put(attempt, "token", id, token, true);
     }
-    const char *why = attempt->is_own ? "this cluster has revoked it since the backup"
-                                      : obstacle(token, attempt->catalog, attempt->inventory);
+    const char *why =
+        !attempt->is_own ? obstacle(token, attempt->catalog, attempt->inventory)
+        : find_same(attempt->inactive, token, "id") != NULL
+            ? "the cluster has an inactive token of this name; see `ringfort token ls`"
+            : "this cluster no longer has it, so it counts as revoked";
     if (why != NULL) {
         rf_notice("the token %s is not restored: %s", id, why);
     }
-    return why != NULL || put(attempt, "token", id, token);
+    return why != NULL || put(attempt, "token", id, token, false);
 }
 
 static bool restore_all(const struct attempt *attempt)
@@ -162,8 +168,14 @@ bool rf_rights_restore(struct rf_worker *worker, const json_t *catalog, bool is_
 {
     for (uint32_t tries = 1;; tries++) {
         json_t        *inventory = rf_ask_inventory(worker);
-        struct attempt attempt = {worker, catalog, inventory, report, is_own, tries < TRIES};
-        bool           good = inventory != NULL && restore_all(&attempt);
+        json_t        *listing = inventory != NULL && rf_ask_get(worker, "/admin/v1/tokens")
+                                     ? rf_ask_answer(worker)
+                                     : NULL;
+        struct attempt attempt = {
+            worker, catalog, inventory,    json_object_get(listing, "inactive"),
+            report, is_own,  tries < TRIES};
+        bool good = listing != NULL && restore_all(&attempt);
+        json_decref(listing);
         json_decref(inventory);
         if (good || worker->client.result.status != 409 || tries == TRIES ||
             !rf_pool_sleep(worker, rf_rng_below(&worker->rng, 1000000))) {

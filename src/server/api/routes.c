@@ -555,7 +555,8 @@ static const struct rf_route list[] = {
     {RF_HTTP_PUT, "/admin/v1/tokens/{id}/inactive", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_token_import_inactive, .id = "importInactiveToken", .shape = "Changed", .spreads = true,
      .summary = "Add a token that gives no access until it is activated",
-     .text = "For `ringfort backup restore`. It replaces an inactive token of this name.",
+     .text =
+         "For `ringfort backup restore`. It replaces an inactive token of this name, and adds none if an active token has this hash. A token that was sent before, and revoked since, is refused.",
      .body = "role! sha256! expires",
      .example = "{\"role\":\"monitor\",\"sha256\":\"" SOME_HASH "\"}",
      .answer = "{\"id\":\"ci\",\"state\":\"done\"}", .status = 201, .errors = of_right},

@@ -34,6 +34,27 @@ static void set_rates(const struct rf_rights *rights, struct rf_auth *auth)
     }
 }
 
+/* A role of the cluster hides the one of its name in the tokens file. That must not end when a restore from snapshots deactivates it,
+ * because the file's role may be wider. False without memory. */
+static bool hide_file_roles(struct rf_tokens *tokens, const struct rf_blob *inactive)
+{
+    json_t *root = json_loadb((const char *)inactive->data, inactive->size, 0, NULL);
+    if (root == NULL) {
+        return false;
+    }
+    json_t  *hiding = json_object_get(root, "roles");
+    uint32_t n_kept = 0;
+    for (uint32_t i = 0; i < tokens->n_roles; i++) {
+        if (!json_is_true(json_object_get(root, "hides")) ||
+            json_object_get(hiding, tokens->roles[i].name) == NULL) {
+            tokens->roles[n_kept++] = tokens->roles[i];
+        }
+    }
+    tokens->n_roles = n_kept;
+    json_decref(root);
+    return true;
+}
+
 /* @param inactive borrowed; may be NULL */
 static bool join(struct rf_catalog *catalog, struct rf_blob *inactive)
 {
@@ -50,6 +71,10 @@ static bool join(struct rf_catalog *catalog, struct rf_blob *inactive)
             "text=\"the tokens file and the cluster have more than %u tokens or %u roles together; "
             "the last ones of the file are not in use\"",
             RF_TOKENS_MAX, RF_ROLES_MAX);
+    }
+    if (inactive != NULL && !hide_file_roles(&auth->tokens, inactive)) {
+        rf_auth_drop(auth);
+        return false;
     }
     rf_assert(auth->tokens.n <= RF_TOKENS_MAX && auth->tokens.n_roles <= RF_ROLES_MAX);
     rf_auth_seal(auth);
@@ -129,13 +154,13 @@ static bool role_of(struct rf_slice text, char ret_role[RF_NAME_MAX + 1])
     return ret_role[0] != 0;
 }
 
-/* The name of a token in the map with this role; NULL: there is none. */
-static const char *user_of(const struct rf_map *map, const char *role)
+/* The name of a token in the map with this role; NULL: there is none. @param kind the prefix of active or of inactive tokens */
+static const char *user_of(const struct rf_map *map, const char *kind, const char *role)
 {
     char other[RF_NAME_MAX + 1];
     for (uint32_t i = 0; i < map->n_rights; i++) {
         const struct rf_map_right *right = &map->rights[i];
-        const char                *id = name_of(right->name, RF_RIGHTS_TOKEN);
+        const char                *id = name_of(right->name, kind);
         if (id != NULL && role_of(rf_slice(right->text->data, right->text->size), other) &&
             strcmp(other, role) == 0) {
             return id;
@@ -157,7 +182,7 @@ static enum rf_rc check_role(const struct rf_map *map, const char *name, bool kn
                              char ret_why[320])
 {
     /* A token may have lost its role when both were changed at the same time: a new role must not bring it back. */
-    const char *user = removed || !known ? user_of(map, name) : NULL;
+    const char *user = removed || !known ? user_of(map, RF_RIGHTS_TOKEN, name) : NULL;
     if (removed && !known) {
         snprintf(ret_why, 320, "the cluster has no role '%s'", name);
         return RF_NOT_FOUND;
@@ -231,25 +256,65 @@ static enum rf_rc check_active(const struct rf_map *map, const struct rf_tokens 
     return RF_OK;
 }
 
-enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
-                           const struct rf_map_entry *right, char ret_why[320])
+/* @param name that of the inactive entry */
+static enum rf_rc check_activation(const struct rf_map *map, const struct rf_tokens *file,
+                                   const char *name, char ret_why[320])
 {
-    const char *active = name_of(right->name, RF_RIGHT_INACTIVE);
-    if (active == NULL) {
-        return strcmp(right->name, RF_RIGHTS_RESTORES) == 0
-                   ? RF_OK
-                   : check_active(map, file, right->name, right->definition, ret_why);
-    }
-    if (!rf_slice_is(right->definition, RF_RIGHT_ACTIVATE)) {
-        return RF_OK; /* an inactive one gives no access, so it is checked at its activation */
-    }
-    struct rf_slice saved = rf_map_right_text(map, right->name);
+    const char     *active = name_of(name, RF_RIGHT_INACTIVE);
+    struct rf_slice saved = rf_map_right_text(map, name);
+    char            role[RF_NAME_MAX + 1];
     if (saved.size == 0) {
         snprintf(ret_why, 320, "the cluster has no inactive %.*s '%s'", (int)strcspn(active, "/"),
                  active, strchr(active, '/') + 1);
         return RF_NOT_FOUND;
     }
-    return check_active(map, file, active, saved, ret_why);
+    enum rf_rc rc = check_active(map, file, active, saved, ret_why);
+    if (rc == RF_INVALID_VALUE && role_of(saved, role)) {
+        snprintf(ret_why, 320,
+                 "the token '%s' has the role '%s', which is inactive or does not exist: activate "
+                 "or set that role, or revoke the token",
+                 strchr(active, '/') + 1, role);
+    }
+    return rc;
+}
+
+/* An inactive role or token gives no access, so most checks wait for its activation. But none may return after it was removed. */
+static enum rf_rc check_offer(const struct rf_map *map, const struct rf_map_entry *right,
+                              char ret_why[320])
+{
+    char receipt[RF_RIGHT_NAME_MAX + 1];
+    rf_map_receipt_name(right->name, right->definition, receipt);
+    if (rf_map_right_digest(map, receipt) == 0 ||
+        rf_slice_eq(rf_map_right_text(map, right->name), right->definition) ||
+        rf_slice_eq(rf_map_right_text(map, right->name + 1), right->definition)) {
+        return RF_OK;
+    }
+    snprintf(ret_why, 320, "this cluster has revoked or replaced it since an earlier restore");
+    return RF_INVALID_VALUE;
+}
+
+enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
+                           const struct rf_map_entry *right, char ret_why[320])
+{
+    const char *active = name_of(right->name, RF_RIGHT_INACTIVE);
+    const char *role = name_of(active == NULL ? right->name : active, RF_RIGHTS_ROLE);
+    bool        removes = right->definition.size == 0;
+    const char *user = role != NULL && removes && rf_map_right_digest(map, right->name) != 0
+                           ? user_of(map, RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN, role)
+                           : NULL;
+    if (user != NULL) {
+        snprintf(ret_why, 320, "the inactive token '%s' has this role: revoke it first", user);
+        return RF_CONFLICT;
+    }
+    if (active == NULL) {
+        return rf_map_right_is_note(right->name)
+                   ? RF_OK
+                   : check_active(map, file, right->name, right->definition, ret_why);
+    }
+    if (rf_slice_is(right->definition, RF_RIGHT_ACTIVATE)) {
+        return check_activation(map, file, right->name, ret_why);
+    }
+    return removes ? RF_OK : check_offer(map, right, ret_why);
 }
 
 uint32_t rf_rights_features(const struct rf_map_entry *right)
@@ -319,6 +384,8 @@ static struct rf_blob *describe_inactive(const struct rf_map *map)
     rf_json_open(&text, NULL, "{");
     put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_ROLE, "roles", &text);
     put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN, "tokens", &text);
+    /* A role from a backup has never hidden one of this cluster's files, whose tokens must keep working. */
+    rf_json_bool(&text, "hides", rf_map_restores(map) != 0);
     rf_json_close(&text, "}");
     struct rf_blob *blob = text.failed ? NULL : rf_blob_copy(rf_buf_slice(&text));
     rf_buf_fini(&text);

@@ -19,7 +19,8 @@
  * memory: nothing has changed. Thread: control's, or before there are threads. */
 bool rf_rights_join(struct rf_catalog *catalog);
 /* Takes the roles and tokens of a map, and joins them with the file's. The inactive ones become `inactive` of struct rf_auth, as
- * {"roles": {NAME: ROLE}, "tokens": {ID: TOKEN}} without hashes. False without memory. Thread: control's. */
+ * {"roles": {NAME: ROLE}, "tokens": {ID: TOKEN}, "hides": BOOL} without hashes. With "hides", the inactive roles still hide those of
+ * the file. False without memory. Thread: control's. */
 bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map);
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
  * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it.

@@ -227,10 +227,10 @@ static void inactive_rights(void **state)
     assert_int_equal(2, map.epoch);
     assert_null(rf_map_grant(&map, "~token/b", rf_slice_str("saved")));
     assert_null(rf_map_grant(&map, "token/c", rf_slice_str("newer")));
-    map.rights[2].name[strlen("token/")] = 'b'; /* a twin, as release 0.4.0 would add it */
+    map.rights[3].name[strlen("token/")] = 'b'; /* a twin, as release 0.4.0 would add it */
     assert_null(rf_map_grant(&map, RF_RIGHTS_RESTORES, rf_slice_str("1")));
     assert_int_equal(1, rf_map_restores(&map));
-    assert_int_equal(3, map.n_rights);
+    assert_int_equal(4, map.n_rights); /* with the receipt of b */
     assert_int_equal(0,
                      rf_map_right_digest(&map, "token/a") | rf_map_right_digest(&map, "token/b"));
     assert_null(rf_map_grant(&map, "~token/b", activate));

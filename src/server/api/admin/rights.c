@@ -399,6 +399,16 @@ bool rf_api_token_exists(const struct rf_exchange *exchange)
     return found;
 }
 
+/* The cluster has the token of a backup already, so it only keeps the receipt. @param members taken over */
+static void keep_receipt(struct rf_exchange *exchange, const char *id, struct rf_slice text,
+                         struct rf_buf *members)
+{
+    char name[RF_RIGHT_NAME_MAX + 1], receipt[RF_RIGHT_NAME_MAX + 1];
+    snprintf(name, sizeof(name), INACTIVE_TOKEN "%s", id);
+    rf_map_receipt_name(name, text, receipt);
+    change(exchange, "", receipt, rf_slice_str("1"), 201, members);
+}
+
 static void import_token(struct rf_exchange *exchange, bool is_active)
 {
     char id[RF_NAME_MAX + 1], utc[32] = "";
@@ -421,13 +431,15 @@ static void import_token(struct rf_exchange *exchange, bool is_active)
                             "the body has a role, the sha256 of the token as 64 small hex digits, "
                             "and perhaps the time at which it expires",
                             NULL);
-    } else if (rf_auth_find(exchange->host->live.auth, hash) != NULL) {
+    } else if (is_active && rf_auth_find(exchange->host->live.auth, hash) != NULL) {
         rf_exchange_problem(exchange, RF_CONFLICT, "there is a token with this hash already", NULL);
     } else {
         put_token(&text, id, role, hash, expires == NULL ? NULL : utc);
         rf_json_text(&members, "id", id);
         if (text.failed) {
             rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
+        } else if (rf_auth_find(exchange->host->live.auth, hash) != NULL) {
+            keep_receipt(exchange, id, rf_buf_slice(&text), &members);
         } else {
             audit_token(exchange, id, role);
             change(exchange, is_active ? RF_RIGHTS_TOKEN : INACTIVE_TOKEN, id, rf_buf_slice(&text),
