@@ -131,13 +131,23 @@ void rf_sim_excuse_vanishing(struct rf_sim *sim)
     }
 }
 
+/* A node that is down could not tell that a key is waiting for the end of an upgrade. */
+static uint32_t running_node(struct rf_sim *sim)
+{
+    uint32_t node = (uint32_t)rf_sim_random(sim, sim->n_nodes);
+    for (uint32_t i = 0; i < sim->n_nodes && !sim->nodes[node].up; i++) {
+        node = (node + 1) % sim->n_nodes;
+    }
+    return node;
+}
+
 void rf_sim_advance_vanishing(struct rf_sim *sim, enum rf_sim_vanishing_stage goal)
 {
     uint32_t left = 1;
     for (uint32_t i = 0; i < TRIES && left != 0 && !sim->result.violated; i++) {
         left = 0;
         for (uint32_t number = 0; number < RF_SIM_VANISHING; number++) {
-            left += !advance(sim, (uint32_t)rf_sim_random(sim, sim->n_nodes), number, goal);
+            left += !advance(sim, running_node(sim), number, goal);
             rf_sim_until(sim, sim->now_us + 5000);
         }
         rf_sim_until(sim, sim->now_us + RF_SIM_TIMEOUT_US);
