@@ -318,7 +318,7 @@ static void ask(struct rf_control *control)
             : rf_members_by_node(&control->members, voters[control->twin.n_helped++ % n_voters]);
     if (helper != NULL && helper->node != control->config.self.node) {
         rf_control_send_to(control, helper->node, rf_entry_member(helper)->peer_addr, RF_MSG_PROBE,
-                           NULL)
+                           body)
             ->probed = control->config.self.node;
     }
 }
@@ -326,12 +326,14 @@ static void ask(struct rf_control *control)
 void rf_twin_relay(struct rf_control *control, const struct rf_message *probe,
                    const struct rf_node_entry *target)
 {
-    if (target == NULL || target->shared->name_hash != probe->from_name) {
+    struct rf_buf *body = rf_control_body(control);
+    if (body == NULL || target == NULL || target->shared->name_hash != probe->from_name) {
         return;
     }
+    rf_buf_append_slice(body, probe->body);
     control->twin.relay_node = target->node;
     control->twin.relay_link = probe->link;
-    struct rf_message *relayed = rf_control_send(control, target->node, RF_MSG_PROBE, NULL);
+    struct rf_message *relayed = rf_control_send(control, target->node, RF_MSG_PROBE, body);
     relayed->probed = target->node;
     relayed->request_id = RELAYED_ID;
     rf_twin_address(control, target->node);
@@ -458,8 +460,8 @@ void rf_twin_asked(struct rf_control *control, const struct rf_message *message)
 {
     struct rf_reader reader = rf_reader(message->body);
     uint64_t         process = rf_get_u64(&reader);
-    if (!reader.bad && message->from == control->config.self.node &&
-        process != control->config.process) {
+    bool is_own = message->from == control->config.self.node || message->request_id == RELAYED_ID;
+    if (!reader.bad && is_own && process != control->config.process) {
         report(control, process, "");
     }
 }

@@ -247,6 +247,7 @@ static void a_twin_ends_although_it_cannot_reach_the_original(void **state)
     assert_int_equal(0, bench->cluster.published[TWIN]);
     assert_true(counts(bench, 2));
     assert_int_equal(0, bench->cluster.raised[2]);
+    assert_true(bench->cluster.seen[2]);
 }
 
 /* The bytes are as release 0.5.0 stores them (src/format/doc/row.md), and must not be changed. */
