@@ -121,6 +121,12 @@ static void start_host(void)
                                  .body_timeout_ms = 10000,
                                  .idle_timeout_ms = 60000};
     require(rf_ok(rf_thread_init(&host.base, &server, 0)));
+    struct rf_shard_config shard = {.node = 256,
+                                    .max_requests = 1,
+                                    .n_partitions = 1,
+                                    .max_replica_ops = 1,
+                                    .max_ahead_ms = 500};
+    require(rf_ok(rf_shard_new(&shard, &host.shard))); /* only its clock is used */
     host.base.on_timer = ignore_timer;
     host.base.loop.on_turn = answer_operations;
     static struct rf_clients clients;
