@@ -47,26 +47,30 @@ bool rf_volatile_loss_raise(struct rf_store *store, struct rf_part *part, uint64
     return true;
 }
 
-/* The version is limited to the present time, or writes that begin after the refill could count as lost. The row need not be waited
- * for: the refill begins seconds later, and a restart before its end finds the loss in the manifest. */
+/* The version is limited to the present time, or writes that begin after the refill could count as lost. But the refill may end before
+ * the node has an agreed time, so until then the version is taken as it is. The row need not be waited for: the refill begins seconds
+ * later, and a restart before its end finds the loss in the manifest. */
 void rf_volatile_loss_update(struct rf_store *store, struct rf_part *part)
 {
-    uint64_t now_hlc = rf_hlc_make(store->place.wall_ms, 0);
-    for (uint32_t i = 0; i < part->losses.n_damages && now_hlc != 0; i++) {
+    uint64_t now_ms = store->place.wall_ms;
+    uint64_t now_hlc = now_ms == 0 ? UINT64_MAX : rf_hlc_make(now_ms, 0);
+    for (uint32_t i = 0; i < part->losses.n_damages; i++) {
         const struct rf_damage *loss = &part->losses.damages[i];
         uint64_t                hlc = loss->max_hlc < now_hlc ? loss->max_hlc : now_hlc;
         uint64_t                seq = 0;
-        if (loss->of_volatile && loss->id > part->volatile_loss.last_id &&
+        if (loss->of_volatile && hlc != UINT64_MAX && loss->id > part->volatile_loss.last_id &&
             rf_volatile_loss_raise(store, part, hlc, &seq)) {
             part->volatile_loss.last_id = loss->id;
         }
     }
 }
 
-/* A record lasts one idempotency window, and a request that completes its write can prolong it. */
+/* A record lasts one idempotency window, and a request that completes its write can prolong it. Without an agreed time, any record may
+ * still be alive. */
 uint64_t rf_volatile_loss_hlc(const struct rf_store *store, const struct rf_part *part)
 {
     uint64_t lost_ms = rf_hlc_ms(part->volatile_loss.hlc), now_ms = store->place.wall_ms;
     uint64_t window_ms = store->place.home->config.idempotency_window_ms;
-    return lost_ms <= now_ms && now_ms <= lost_ms + 2 * window_ms ? part->volatile_loss.hlc : 0;
+    bool     is_recent = lost_ms <= now_ms && now_ms <= lost_ms + 2 * window_ms;
+    return is_recent || now_ms == 0 ? part->volatile_loss.hlc : 0;
 }

@@ -669,6 +669,26 @@ static void a_crash_makes_a_loss_of_a_volatile_engine(void **state)
     }
 }
 
+/* A refill can end before any other member has agreed with the node's clock. Paxos must learn of the loss all the same. */
+static void a_volatile_loss_is_remembered_without_a_clock(void **state)
+{
+    struct rig        *rig = *state;
+    struct rf_store_op end = {.kind = RF_STORE_END_LOSS, .table = TEST_TABLE};
+    struct rf_store_op ask = {.kind = RF_STORE_FENCE_BALLOTS, .table = TEST_TABLE};
+    rig->config.idempotency_window_ms = 900000;
+    fill_memory(rig);
+    rig_cut_power(rig);
+    rig_settle(rig);
+    rf_store_set_time(rig->store, (struct rf_time){.mono_us = rig->now_ms * 1000}, 0);
+    end.as.end_loss.id = only_loss(rig).id;
+    assert_int_equal(RF_STORE_STORED, rig_run(rig, &end).status);
+    assert_int_equal(version(1), rig_run(rig, &ask).as.fence.lost_hlc);
+    rig_pass(rig, 1000);
+    rig_settle(rig);
+    assert_int_equal(0, only_loss(rig).id);
+    assert_int_equal(version(1), rig_run(rig, &ask).as.fence.lost_hlc);
+}
+
 static void a_volatile_engine_keeps_its_rows_over_a_stop(void **state)
 {
     struct rig *rig = *state;
@@ -874,6 +894,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_lost_manifest_loses_no_instance, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_damaged_last_record_hides_no_row, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_crash_makes_a_loss_of_a_volatile_engine, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_volatile_loss_is_remembered_without_a_clock, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_volatile_engine_keeps_its_rows_over_a_stop, set_up,
                                         tear_down),
