@@ -104,7 +104,7 @@ def test_lone_node_is_no_read_quorum(cluster):
     put(n3, "weak", "value", w=1)
 
 
-def roll_back_behind_n2(cluster, restore):
+def roll_back_behind_n2(cluster, restore, writer=None, end=Node.stop):
     """n2 is down during all of n3's later run. In the end all nodes are down."""
     n1, n2, n3 = cluster.nodes
     put(n1, "k", "old", w=3)
@@ -112,8 +112,8 @@ def roll_back_behind_n2(cluster, restore):
     n3.stop()
     backup = back_up(n3)
     n3.start()
-    put(n1, "k", "new")
-    each(Node.stop, (n1, n3))
+    put(writer or n1, "k", "new")
+    each(end, (n1, n3))
     restore(n3, backup)
 
 
@@ -176,15 +176,8 @@ def test_returning_member_learns_what_it_has_missed(cluster):
 
 def test_short_run_is_known_before_it_acknowledges(cluster):
     """n3 and n1 are killed right after the first write of n3's later run."""
-    n1, n2, n3 = cluster.nodes
-    put(n1, "k", "old", w=3)
-    n2.stop()
-    n3.stop()
-    backup = back_up(n3)
-    n3.start()
-    put(n3, "k", "new")
-    each(Node.kill, (n1, n3))
-    restore_disk(n3, backup)
+    _, n2, n3 = cluster.nodes
+    roll_back_behind_n2(cluster, restore_disk, writer=n3, end=Node.kill)
     for _ in range(2):
         n3.start()
         n3.stop()
