@@ -42,6 +42,15 @@ static inline int rf_ballot_compare(struct rf_version a, struct rf_version b)
     return a.writer < b.writer ? -1 : a.writer > b.writer;
 }
 
+/* A ballot usually comes from the coordinator's clock. After clocks were ahead and have been corrected, replicas are still bound by
+ * ballots from the future. A raised ballot is just above such a one, so it tells no time. These bits of its writer mark it. */
+#define RF_BALLOT_RAISED (UINT64_C(0xffffff) << 40)
+
+static inline bool rf_ballot_is_raised(struct rf_version ballot)
+{
+    return (ballot.writer & RF_BALLOT_RAISED) == RF_BALLOT_RAISED;
+}
+
 /* A record taken apart. */
 struct rf_idem_record {
     struct rf_version ballot;

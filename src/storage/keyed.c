@@ -55,7 +55,9 @@ static uint64_t doubtful_until(struct rf_promised *self, uint64_t now_ms)
 
 static bool is_doubtful(const struct rf_store *store, const struct rf_idem *idem, uint64_t token)
 {
-    return idem->ballot.hlc <= doubtful_until(promised_of(store, token), idem->now_ms);
+    uint64_t hlc =
+        rf_ballot_is_raised(idem->ballot) ? rf_hlc_make(idem->now_ms, 0) : idem->ballot.hlc;
+    return hlc <= doubtful_until(promised_of(store, token), idem->now_ms);
 }
 
 static bool raise_ceiling(struct rf_store *store, uint32_t partition, uint64_t hlc)

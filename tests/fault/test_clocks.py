@@ -12,6 +12,7 @@ from harness.faultlib import Load, check_history, final_reads, rank, ready, sett
 from harness.mishaps import launch, set_clock
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.tables import make_table
+from harness.updates import COUNT, patch
 
 pytestmark = pytest.mark.settings(SHORT_DEATH)  # deaths are part of the faults
 
@@ -98,6 +99,42 @@ def test_all_clocks_were_ahead_and_are_set_right(configured):
         for node in cluster.nodes:
             node.kill()
             node.start()
+
+
+@pytest.mark.slow
+def test_paxos_writes_continue_after_all_clocks_were_ahead(configured):
+    """The replicas have promised ballots an hour ahead, which after a restart binds all keys of their partitions.
+    Updates still succeed, a retry is not counted twice, and an item that has expired can be created again."""
+    cluster = shifted(configured, n1=HOUR, n2=HOUR, n3=HOUR)
+    n1 = cluster.nodes[0]
+    make_table(cluster, "locks", "max_ttl: 1s")
+    for _ in range(3):
+        for i in range(40):
+            assert patch(n1, f"ahead{i}", COUNT).ok
+    for node in cluster.nodes:
+        set_clock(node, 0)
+
+    def count(node, key, request):
+        answer = patch(node, key, COUNT, headers={"Idempotency-Key": request})
+        assert answer.ok, f"{key} through {node.name}: {answer.text}"
+        return answer.json()
+
+    def count_through_each_node(turn):
+        until(lambda: all(ready(node) for node in cluster.nodes), "all nodes are ready")
+        for i, node in enumerate(cluster.nodes):
+            assert count(node, "ahead0", f"{turn}/{i}") == 4 + 3 * turn + i
+            assert count(node, "new", f"{turn}/{i}") == 1 + 3 * turn + i
+        assert [count(node, "new", "0/0") for node in cluster.nodes] == [1, 1, 1], "a retry gets the first response"
+        answer = n1.request("PUT", f"/api/v1/tables/default/items/plain{turn}", data="v", headers={"Idempotency-Key": "1"})
+        assert answer.status_code == 201 and ahead_ms(answer.json()["version"]) < 5000, answer.text
+
+    count_through_each_node(0)
+    cluster.restart()
+    count_through_each_node(1)
+    assert patch(n1, "lock", COUNT, table="locks").ok and patch(n1, "lock", COUNT, table="locks").ok
+    until(lambda: n1.get("lock", table="locks", consistency="strong").status_code == 404, "the item has expired")
+    cluster.restart()
+    until(lambda: patch(n1, "lock", COUNT, table="locks").text == "1", "the expired item is created again")
 
 
 def test_versions_order_writes_that_follow_each_other(configured):

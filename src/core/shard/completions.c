@@ -33,7 +33,7 @@ static void copy_live(struct rf_buf *to, const struct rf_slot *slot, struct rf_s
         for (uint32_t i = 0; !is_wanted && i < only->n; i++) {
             is_wanted = rf_completion_is_same_request(only->list[i], record.key.data);
         }
-        if (is_wanted && rf_row_live(&record, rf_hlc_ms(slot->op.idem.ballot.hlc))) {
+        if (is_wanted && rf_row_live(&record, rf_hlc_ms(slot->as.keyed.stamp.hlc))) {
             rf_row_encode(to, &record);
         }
     }
@@ -151,7 +151,10 @@ bool rf_completions_propose(struct rf_slot *slot, bool with_own)
         copy_live(&pending, slot, last.pending, NULL);
     }
     if (with_own) {
-        rf_completions_finish(&pending, op->completions, &op->idem, slot->token, &op->row);
+        struct rf_idem by_clock = op->idem; /* a raised ballot must not prolong completions */
+        by_clock.ballot = slot->as.keyed.stamp;
+        by_clock.until_ms -= rf_hlc_ms(op->idem.ballot.hlc) - rf_hlc_ms(by_clock.ballot.hlc);
+        rf_completions_finish(&pending, op->completions, &by_clock, slot->token, &op->row);
     }
     /* A full disk takes a proposal without a row, as it takes a delete. */
     struct rf_row row = with_own && !op->changes_nothing

@@ -165,7 +165,7 @@ static uint64_t requests_over_ms(const struct rf_shard *shard, uint64_t begun_ms
  * higher version, also when this one is ahead of the clock. A receipt is needed as briefly. */
 static uint64_t remembered_until_ms(const struct rf_shard *shard, const struct rf_slot *slot)
 {
-    uint64_t ballot_ms = rf_hlc_ms(slot->op.idem.ballot.hlc);
+    uint64_t ballot_ms = rf_hlc_ms(slot->as.keyed.stamp.hlc);
     uint64_t version_ms = rf_hlc_ms(slot->op.row.version.hlc);
     uint64_t longest_ms = ballot_ms + rf_idem_window_ms(shard, slot->table);
     uint64_t over_ms = requests_over_ms(shard, version_ms > ballot_ms ? version_ms : ballot_ms);
@@ -191,8 +191,13 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
 {
     struct rf_idem  *idem = &slot->op.idem;
     struct rf_keyed *keyed = &slot->as.keyed;
-    if (!rf_stamp_next(shard, slot, &idem->ballot)) {
+    if (!rf_stamp_next(shard, slot, &keyed->stamp)) {
         return;
+    }
+    idem->ballot = keyed->stamp;
+    if (keyed->outbid_hlc >= keyed->stamp.hlc) {
+        idem->ballot =
+            (struct rf_version){keyed->outbid_hlc + 1, rf_rng_next(&shard->rng) | RF_BALLOT_RAISED};
     }
     bool first = keyed->first.hlc == 0;
     /* A further try first asks whether the expected version has been followed. That overtakes nobody who works on the next one. */
@@ -212,10 +217,15 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
         rf_write_stamp(shard, slot,
                        slot->op.timestamp_ms != 0
                            ? (struct rf_version){rf_hlc_make(slot->op.timestamp_ms, 0), 0}
-                           : rf_stamp_above(shard, idem->ballot, above));
+                           : rf_stamp_above(shard, keyed->stamp, above));
     }
     idem->until_ms = remembered_until_ms(shard, slot);
+    if (idem->whole) { /* an item's record must outlive all those with lower ballots */
+        idem->until_ms += rf_hlc_ms(idem->ballot.hlc) - rf_hlc_ms(keyed->stamp.hlc);
+    }
     *keyed = (struct rf_keyed){
+        .stamp = keyed->stamp,
+        .outbid_hlc = keyed->outbid_hlc,
         .round = RF_ROUND_PREPARING,
         .began_us = shard->now.mono_us,
         .took_us = keyed->took_us,
@@ -223,7 +233,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
         .above_hlc = above,
         .first = !first                            ? keyed->first
                  : rf_op_is_conditional(&slot->op) ? slot->op.row.version
-                                                   : idem->ballot,
+                                                   : keyed->stamp,
         .proposed = keyed->proposed,
         .settles = idem->completes && keyed->is_passed && must_know(slot),
         .is_passed = keyed->is_passed && inquires(slot) && slot->view->has_completions,
@@ -270,21 +280,25 @@ static enum rf_rc why_few(const struct rf_slot *slot)
 
 /* Replicas follow no ballot below the highest one, which may be that of a node whose clock is ahead: after a
  * restart it goes on at its ceiling. So the next try waits until this clock may be raised above it, if there is
- * time for that. */
+ * time for that. Otherwise it raises its ballot, as a write does with its version (D7). */
 static void next_try(struct rf_shard *shard, struct rf_slot *slot)
 {
-    uint64_t newest = slot->as.keyed.newest_hlc;
-    uint64_t wait_us = 1000 * rf_hlc_wait_ms(&shard->clock, newest, shard->now.wall_ms);
+    struct rf_keyed *keyed = &slot->as.keyed;
+    uint64_t         newest = keyed->newest_hlc;
+    uint64_t         wait_us = 1000 * rf_hlc_wait_ms(&shard->clock, newest, shard->now.wall_ms);
     if (wait_us != 0 && shard->now.mono_us + wait_us < slot->deadline_us &&
         rf_slot_wait(shard, slot, wait_us)) {
-        slot->as.keyed.round = RF_ROUND_RESTING;
+        keyed->round = RF_ROUND_RESTING;
         rf_explain_clock_waited(slot);
         return;
     }
-    if (wait_us != 0 && slot->op.row.version.hlc > newest) {
-        /* The version was above theirs, so the ballot is too low. */
-        fail(shard, slot, RF_CLOCK_OFFSET);
-        return;
+    /* A refusal names a row or a ballot. It is a ballot if our version was above it. That of a conditional write cannot be changed. */
+    if (wait_us != 0 && newest > keyed->outbid_hlc &&
+        (slot->op.row.version.hlc > newest || rf_op_is_conditional(&slot->op))) {
+        keyed->outbid_hlc = newest;
+        /* The version need not be in the future, so the replicas compare it again. */
+        keyed->newest_hlc = keyed->above_hlc = 0;
+        keyed->is_above = false;
     }
     rf_hlc_observe(&shard->clock, newest, shard->now.wall_ms);
     slot->attempt++;
@@ -508,8 +522,10 @@ static bool has_unread_row(const struct rf_shard *shard, const struct rf_slot *s
     bool has_expired = expected == 0 && seen->expiry_ms != 0 &&
                        seen->expiry_ms <= shard->now.wall_ms &&
                        seen->version.hlc < slot->as.keyed.first.hlc;
+    uint64_t asked_hlc =
+        rf_ballot_is_raised(seen->ballot) ? rf_idem_record_began_hlc(seen) : seen->ballot.hlc;
     return !(is_replaced || has_expired) ||
-           requests_over_ms(shard, rf_hlc_ms(seen->ballot.hlc)) >= shard->now.wall_ms;
+           requests_over_ms(shard, rf_hlc_ms(asked_hlc)) >= shard->now.wall_ms;
 }
 
 /* A proposal without a row may have replaced the record of one that the client has not read, after some of the promises were given.

@@ -69,10 +69,11 @@ static bool is_agreement(const struct rf_message *message)
 #define WINDOW_MAX_MS (24u * 3600 * 1000) /* of limits.idempotency_window */
 
 /* Ballots far ahead of this node's clock are refused: after a promise to follow one, the node could follow no regular
- * ballot until then. */
-static bool is_ballot(const struct rf_shard *shard, uint64_t hlc)
+ * ballot until then. A raised one is accepted, because other replicas are bound that far ahead already. */
+static bool is_ballot(const struct rf_shard *shard, struct rf_version ballot)
 {
-    return hlc != 0 && hlc < RF_HLC_END && !rf_shard_is_ahead(shard, hlc);
+    return ballot.hlc != 0 && ballot.hlc < RF_HLC_END &&
+           (rf_ballot_is_raised(ballot) || !rf_shard_is_ahead(shard, ballot.hlc));
 }
 
 static bool is_first_stamp(const struct rf_message *message)
@@ -100,7 +101,7 @@ static bool is_layout_different(const struct rf_table *table, const struct rf_me
 /* Does the record of the idempotency key expire within the longest window? Else the key would never be free again. */
 static bool is_plausible(const struct rf_shard *shard, const struct rf_message *message)
 {
-    return is_ballot(shard, message->idem.ballot.hlc) &&
+    return is_ballot(shard, message->idem.ballot) &&
            message->idem.until_ms <= rf_hlc_ms(message->idem.ballot.hlc) + WINDOW_MAX_MS;
 }
 

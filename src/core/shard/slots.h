@@ -166,6 +166,8 @@ struct rf_keyed {
     uint64_t took_us;        /* the last one that has failed */
     uint64_t newest_hlc;     /* of newer versions and ballots */
     uint64_t above_hlc;      /* the highest newest_hlc of all tries */
+    uint64_t outbid_hlc;     /* a ballot from the future that ours must exceed; 0: none */
+    struct rf_version stamp; /* of this try. It is the ballot, unless that is raised */
     struct rf_version first; /* the first ballot. Conditional: the version of the client's row */
     struct rf_idem_record seen; /* the record with the highest ballot; hlc 0: none */
     bool is_passed;             /* conditional: a replica has a newer row than the expected one */

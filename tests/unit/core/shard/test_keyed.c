@@ -178,7 +178,7 @@ static void promise_ahead(struct bench *bench, uint32_t node, uint8_t key, uint6
 }
 
 /* Restarted replicas follow only ballots ahead of the current time. A writer waits until its clock may be
- * raised that far, and succeeds. If the request would time out before that, it fails soon. */
+ * raised that far, and succeeds. If the request would time out before that, it raises its ballot, but not its version. */
 static void ballots_ahead_are_waited_for(void **state)
 {
     struct bench *bench = *state;
@@ -191,7 +191,8 @@ static void ballots_ahead_are_waited_for(void **state)
     run(bench);
     pass(bench, 20);
     assert_int_equal(1, bench->n_replies);
-    assert_int_equal(RF_CLOCK_OFFSET, bench->replies[0].rc);
+    assert_int_equal(RF_OK, bench->replies[0].rc);
+    assert_true(rf_hlc_ms(bench->replies[0].row.version.hlc) <= bench->now.wall_ms);
     start(bench, 0, 1, "a");
     run(bench);
     assert_int_equal(1, bench->n_replies);
