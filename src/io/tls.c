@@ -3,15 +3,14 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <pthread.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/buf.h"
 #include "base/file.h"
-#include "io/crl_history.h"
 #include "io/pem_check.h"
+#include "io/tls_private.h"
 
 /* ---- Contexts ----------------------------------------------------------------------------- */
 
@@ -34,8 +33,7 @@ static struct rf_result refuse(const char *what, const char *file, char why[256]
     return rf_result(RF_CONFIG_INVALID);
 }
 
-/* OpenSSL opens files by their names; one that it must not open is refused before. */
-static struct rf_result check_file(const char *what, const char *file, enum rf_file_content content,
+struct rf_result rf_tls_check_file(const char *what, const char *file, enum rf_file_content content,
                                    char why[256])
 {
     char reason[RF_FILE_WHY];
@@ -63,7 +61,7 @@ static struct rf_result load_key(SSL_CTX *context, const char *key, char why[256
 {
     static const char what[] = "cannot use the private key";
     bool              encrypted = false;
-    RF_TRY(check_file(what, key, RF_FILE_SECRET, why));
+    RF_TRY(rf_tls_check_file(what, key, RF_FILE_SECRET, why));
     SSL_CTX_set_default_passwd_cb_userdata(context, &encrypted);
     bool loaded = SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1;
     SSL_CTX_set_default_passwd_cb_userdata(context, NULL);
@@ -83,13 +81,13 @@ static struct rf_result load_files(SSL_CTX *context, const char *ca, const char 
     static const char cert_fault[] = "cannot use the certificate";
     SSL_CTX_set_default_passwd_cb(context, refuse_passphrase);
     if (ca != NULL) {
-        RF_TRY(check_file(ca_fault, ca, RF_FILE_PUBLIC, why));
+        RF_TRY(rf_tls_check_file(ca_fault, ca, RF_FILE_PUBLIC, why));
         if (SSL_CTX_load_verify_locations(context, ca, NULL) != 1) {
             return refuse(ca_fault, ca, why);
         }
     }
     if (cert != NULL) {
-        RF_TRY(check_file(cert_fault, cert, RF_FILE_PUBLIC, why));
+        RF_TRY(rf_tls_check_file(cert_fault, cert, RF_FILE_PUBLIC, why));
         if (SSL_CTX_use_certificate_chain_file(context, cert) != 1) {
             return refuse(cert_fault, cert, why);
         }
@@ -153,8 +151,7 @@ bool rf_tls_is_http(const SSL *ssl)
     return is_protocol(ssl, "http/1.1");
 }
 
-/* Seconds until then; INT64_MAX for a time that cannot be understood or does not exist. */
-static int64_t seconds_until(const ASN1_TIME *then)
+int64_t rf_tls_seconds_until(const ASN1_TIME *then)
 {
     int days = 0;
     int seconds = 0;
@@ -187,8 +184,7 @@ static bool is_on_any_crl(X509_STORE_CTX *store)
     return found;
 }
 
-/* The issuer of a node's or client's certificate must have a revocation list. The authorities above it are checked if they have one. */
-static int judge_revocation(int valid, X509_STORE_CTX *store)
+int rf_tls_judge_revocation(int valid, X509_STORE_CTX *store)
 {
     if (valid == 1 && is_on_any_crl(store)) {
         X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
@@ -253,10 +249,10 @@ static struct validity validity_of(X509_STORE_CTX *store)
         X509 *certificate = sk_X509_value(chain, i);
         STACK_OF(X509_CRL) *lists =
             X509_STORE_CTX_get1_crls(store, X509_get_issuer_name(certificate));
-        chain_s = earlier(chain_s, seconds_until(X509_get0_notAfter(certificate)));
+        chain_s = earlier(chain_s, rf_tls_seconds_until(X509_get0_notAfter(certificate)));
         for (int l = 0; l < sk_X509_CRL_num(lists); l++) {
-            lists_s = earlier(lists_s,
-                              seconds_until(X509_CRL_get0_nextUpdate(sk_X509_CRL_value(lists, l))));
+            lists_s = earlier(lists_s, rf_tls_seconds_until(
+                                           X509_CRL_get0_nextUpdate(sk_X509_CRL_value(lists, l))));
         }
         sk_X509_CRL_pop_free(lists, X509_CRL_free);
     }
@@ -370,7 +366,7 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
         SSL_CTX_set_alpn_select_cb(context, choose_protocol, (void *)(uintptr_t)http1_only);
         SSL_CTX_set_num_tickets(context, 0); /* links live long: nothing to resume */
         SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
-                           judge_revocation);
+                           rf_tls_judge_revocation);
     } else if (role == RF_TLS_HTTPS) {
         SSL_CTX_set_client_hello_cb(context, choose_groups, NULL);
         SSL_CTX_set_num_tickets(context, 1);
@@ -378,11 +374,11 @@ static void set_options(SSL_CTX *context, enum rf_tls_role role)
         SSL_CTX_set_session_cache_mode(
             context, SSL_SESS_CACHE_OFF); /* judge_ticket would not see those sessions */
         SSL_CTX_set_session_ticket_cb(context, NULL, judge_ticket, NULL);
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, judge_revocation);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, rf_tls_judge_revocation);
         SSL_CTX_set_cert_verify_callback(context, verify_client, NULL);
         SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN); /* clients have the CA */
     } else {
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, judge_revocation);
+        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, rf_tls_judge_revocation);
     }
 }
 
@@ -429,7 +425,7 @@ struct rf_result rf_tls_crl(SSL_CTX *context, const char *crl, char ret_why[256]
 {
     static const char what[] = "cannot use the revocation list";
     ERR_clear_error();
-    RF_TRY(check_file(what, crl, RF_FILE_REVOKING, ret_why));
+    RF_TRY(rf_tls_check_file(what, crl, RF_FILE_REVOKING, ret_why));
     RF_TRY(rf_pem_check(crl, ret_why));
     X509_STORE  *store = SSL_CTX_get_cert_store(context);
     X509_LOOKUP *lookup = X509_STORE_add_lookup(store, X509_LOOKUP_file());
@@ -535,7 +531,7 @@ const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context)
     STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
     for (int i = 0; i < sk_X509_num(chain); i++) {
         X509 *certificate = sk_X509_value(chain, i);
-        if (seconds_until(X509_get0_notAfter(certificate)) < 0) {
+        if (rf_tls_seconds_until(X509_get0_notAfter(certificate)) < 0) {
             return i == 0 ? "its certificate has expired"
                           : "the certificate of its authority has expired";
         }
@@ -556,7 +552,7 @@ uint64_t rf_tls_peer_end_ms(const SSL *ssl)
     STACK_OF(X509) *chain = SSL_get0_verified_chain(ssl);
     int64_t now_s = time(NULL), left_s = FAR_S;
     for (int i = 0; i < sk_X509_num(chain); i++) {
-        left_s = earlier(left_s, seconds_until(X509_get0_notAfter(sk_X509_value(chain, i))));
+        left_s = earlier(left_s, rf_tls_seconds_until(X509_get0_notAfter(sk_X509_value(chain, i))));
     }
     return (uint64_t)(now_s + left_s) * 1000;
 }
@@ -595,7 +591,7 @@ static bool parse_uri(struct rf_slice uri, const char *kind, char ret_cluster[64
     return true;
 }
 
-static bool certificate_identity(X509 *certificate, const char *kind, char ret_cluster[64],
+bool rf_tls_certificate_identity(X509 *certificate, const char *kind, char ret_cluster[64],
                                  char ret_name[64])
 {
     GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
@@ -615,7 +611,8 @@ static bool certificate_identity(X509 *certificate, const char *kind, char ret_c
 bool rf_tls_identity(const SSL *ssl, const char *kind, char ret_cluster[64], char ret_name[64])
 {
     X509 *certificate = SSL_get0_peer_certificate(ssl);
-    return certificate != NULL && certificate_identity(certificate, kind, ret_cluster, ret_name);
+    return certificate != NULL &&
+           rf_tls_certificate_identity(certificate, kind, ret_cluster, ret_name);
 }
 
 void rf_tls_put_serial(const SSL *ssl, struct rf_buf *to)
@@ -639,216 +636,6 @@ bool rf_tls_client_role(const SSL *ssl, const char *cluster, char ret_name[64],
     }
     *ret_end_ms = (uint64_t)validity.chain_end_s * 1000;
     return true;
-}
-
-static struct rf_result say(char why[512], const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-
-static struct rf_result say(char why[512], const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(why, 512, format, args);
-    va_end(args);
-    return rf_result(RF_CONFIG_INVALID);
-}
-
-/* The first certificate of the file; NULL with a sentence. */
-static X509 *read_certificate(const char *path, char why[512])
-{
-    char  reason[RF_FILE_WHY];
-    FILE *file = rf_file_open(path, RF_FILE_PUBLIC, reason);
-    if (file == NULL) {
-        (void)say(why, "cannot open %.400s: %s", path, reason);
-        return NULL;
-    }
-    X509 *certificate = PEM_read_X509(file, NULL, NULL, "");
-    if (certificate == NULL) {
-        (void)say(why, "%.400s holds no certificate (PEM)", path);
-    }
-    fclose(file);
-    ERR_clear_error();
-    return certificate;
-}
-
-static struct rf_result check_identity(X509 *certificate, const char *path, const char *cluster,
-                                       const char *node, char why[512])
-{
-    char its_cluster[64];
-    char its_name[64];
-    if (!certificate_identity(certificate, "node", its_cluster, its_name)) {
-        return say(why, "%.250s names no node; it needs the SAN URI ringfort://%.63s/node/%.63s",
-                   path, cluster, node);
-    }
-    if (strcmp(cluster, its_cluster) != 0 || strcmp(node, its_name) != 0) {
-        return say(why, "%.200s is for node '%s' of cluster '%s', this is node '%.63s' of '%.63s'",
-                   path, its_name, its_cluster, node, cluster);
-    }
-    return rf_result(RF_OK);
-}
-
-int64_t rf_tls_seconds_left(const struct rf_tls_files *files, const char **ret_file)
-{
-    const char *const paths[] = {files->ca, files->cert, files->crl, files->client_cert};
-    const char *const names[] = {"ca", "cert", "crl", "client_cert"};
-    char              why[RF_FILE_WHY];
-    int64_t           first_s = INT64_MAX;
-    *ret_file = "";
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        FILE *file = paths[i][0] == 0 ? NULL : rf_file_open(paths[i], RF_FILE_PUBLIC, why);
-        STACK_OF(X509_INFO) *parts = file == NULL ? NULL : PEM_X509_INFO_read(file, NULL, NULL, "");
-        bool    any = i == 0; /* of several authorities, one is enough */
-        int64_t end_s = any && sk_X509_INFO_num(parts) > 0 ? INT64_MIN : INT64_MAX;
-        for (int p = 0; p < sk_X509_INFO_num(parts); p++) {
-            const X509_INFO *part = sk_X509_INFO_value(parts, p);
-            int64_t left_s = part->x509 != NULL ? seconds_until(X509_get0_notAfter(part->x509))
-                             : part->crl != NULL
-                                 ? seconds_until(X509_CRL_get0_nextUpdate(part->crl))
-                                 : INT64_MAX;
-            end_s = any == (left_s > end_s) ? left_s : end_s;
-        }
-        if (end_s < first_s) {
-            first_s = end_s;
-            *ret_file = names[i];
-        }
-        sk_X509_INFO_pop_free(parts, X509_INFO_free);
-        if (file != NULL) {
-            fclose(file);
-        }
-    }
-    ERR_clear_error();
-    return first_s;
-}
-
-/* The certificate of the node itself. */
-static struct rf_result check_certificate(const char *path, const char *cluster, const char *node,
-                                          char why[512])
-{
-    X509 *certificate = read_certificate(path, why);
-    if (certificate == NULL) {
-        return rf_result(RF_CONFIG_INVALID);
-    }
-    struct rf_result result = check_identity(certificate, path, cluster, node, why);
-    int64_t          left_s = seconds_until(X509_get0_notAfter(certificate));
-    X509_free(certificate);
-    RF_TRY(result);
-    if (left_s <= 0) {
-        return say(why, "%.400s expired %lld days ago; no peer will accept it", path,
-                   (long long)(-left_s / 86400));
-    }
-    return rf_result(RF_OK);
-}
-
-/* Can a context be made of these? Any may be NULL. */
-static bool usable(const char *ca, const char *cert, const char *key, char why[256])
-{
-    SSL_CTX *context = NULL;
-    snprintf(why, 256, "out of memory");
-    bool fine = rf_ok(rf_tls_context(RF_TLS_HTTPS, ca, cert, key, &context, why));
-    if (fine) {
-        SSL_CTX_free(context);
-    }
-    return fine;
-}
-
-/* Verifies the context's own certificate as a peer with the same files would. If the revocation lists are in the way, returns the part
- * that is at fault, and otherwise 0. */
-static uint32_t check_own_chain(SSL_CTX *context, const struct rf_tls_files *files, char why[512])
-{
-    X509_STORE_CTX *store = X509_STORE_CTX_new();
-    STACK_OF(X509) *chain = NULL;
-    int  error = X509_V_OK;
-    char issuer[128] = "";
-    SSL_CTX_get0_chain_certs(context, &chain);
-    if (store != NULL && X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(context),
-                                             SSL_CTX_get0_certificate(context), chain) == 1) {
-        X509_STORE_CTX_set_verify_cb(store, judge_revocation);
-        error = X509_verify_cert(store) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(store);
-    }
-    if (error != X509_V_OK && X509_STORE_CTX_get_current_cert(store) != NULL) {
-        X509_NAME_oneline(X509_get_issuer_name(X509_STORE_CTX_get_current_cert(store)), issuer,
-                          sizeof(issuer));
-    }
-    X509_STORE_CTX_free(store);
-    ERR_clear_error();
-    const char *fault = NULL;
-    switch (error) {
-    case X509_V_ERR_UNABLE_TO_GET_CRL:
-        fault = "is missing; append it to the file";
-        break;
-    case X509_V_ERR_CERT_REVOKED:
-        fault = "revokes the certificate or its authority; the node needs a new one";
-        break;
-    case X509_V_ERR_CRL_HAS_EXPIRED:
-        fault = "has expired; make a new one";
-        break;
-    case X509_V_ERR_CRL_NOT_YET_VALID:
-        fault = "is not valid yet; check the clocks";
-        break;
-    case X509_V_ERR_CRL_SIGNATURE_FAILURE:
-    case X509_V_ERR_KEYUSAGE_NO_CRL_SIGN:
-        fault = "is not signed by that authority, or its certificate lacks cRLSign";
-        break;
-    default:
-        return 0;
-    }
-    (void)say(why, "with %.110s no peer would accept %.110s: the revocation list of '%s' %s",
-              files->crl, files->cert, issuer, fault);
-    return error == X509_V_ERR_CERT_REVOKED ? RF_TLS_IDENTITY : RF_TLS_CRL;
-}
-
-/* Returns the part that is at fault, or 0. */
-static uint32_t check_crl(const struct rf_tls_files *files, char why[512])
-{
-    SSL_CTX *context = NULL;
-    bool     has_chain =
-        rf_ok(rf_tls_context(RF_TLS_PEER_CLIENT, files->ca, files->cert, NULL, &context, why));
-    if (!has_chain) { /* that is reported for its own file */
-        context = SSL_CTX_new(TLS_client_method());
-    }
-    snprintf(why, 512, "out of memory");
-    uint32_t faulty = RF_TLS_CRL;
-    if (context != NULL && rf_ok(rf_tls_crl(context, files->crl, why))) {
-        faulty = has_chain ? check_own_chain(context, files, why) : 0;
-    }
-    SSL_CTX_free(context);
-    return faulty == RF_TLS_CRL || rf_crl_history_check(files->crl, files->ca, files->data_dir, why)
-               ? faulty
-               : RF_TLS_CRL;
-}
-
-uint32_t rf_tls_check_node(const struct rf_tls_files *files, const char *cluster, const char *node,
-                           void (*wrong)(void *user, const char *file, const char *why), void *user)
-{
-    char     why[512];
-    uint32_t faulty = 0;
-    if (!rf_ok(check_file("cannot use the CA", files->ca, RF_FILE_REVOKING, why)) ||
-        !rf_ok(rf_pem_check(files->ca, why)) || !usable(files->ca, NULL, NULL, why)) {
-        wrong(user, "ca", why);
-        faulty |= RF_TLS_CA;
-    }
-    if (!rf_ok(check_certificate(files->cert, cluster, node, why))) {
-        wrong(user, "cert", why);
-        faulty |= RF_TLS_IDENTITY;
-    }
-    if (usable(NULL, files->cert, NULL, why) && !usable(NULL, files->cert, files->key, why)) {
-        wrong(user, "key", why);
-        faulty |= RF_TLS_IDENTITY;
-    }
-    uint32_t by_crl = files->crl[0] == 0 ? 0 : check_crl(files, why);
-    if (by_crl != 0) {
-        wrong(user, "crl", why);
-        faulty |= by_crl;
-    }
-    if (files->client_cert[0] != 0 && !usable(NULL, files->client_cert, NULL, why)) {
-        wrong(user, "client_cert", why);
-        faulty |= RF_TLS_IDENTITY;
-    } else if (files->client_cert[0] != 0 &&
-               !usable(NULL, files->client_cert, files->client_key, why)) {
-        wrong(user, "client_key", why);
-        faulty |= RF_TLS_IDENTITY;
-    }
-    return faulty;
 }
 
 /* ---- The BIO ------------------------------------------------------------------------------ */

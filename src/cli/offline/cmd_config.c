@@ -18,7 +18,7 @@
 #include "config/table_config.h"
 #include "config/tokens.h"
 #include "http/json.h"
-#include "io/tls.h"
+#include "io/tls_check.h"
 #include "plugins/load/check.h"
 #include "plugins/load/loader.h"
 #include "ring/map_tables.h"

@@ -12,7 +12,7 @@
 #include "io/clock.h"
 #include "io/crl_history.h"
 #include "io/fs_posix.h"
-#include "io/tls.h"
+#include "io/tls_check.h"
 #include "server/host/control_host.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/tables.h"
