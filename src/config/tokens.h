@@ -56,7 +56,7 @@ struct rf_auth {
     bool             open; /* auth: none */
     struct rf_tokens tokens;
     struct rf_rate   rates[RF_ROLES_BUILT_IN + RF_ROLES_MAX]; /* as rf_auth_role */
-    /* The inactive roles and tokens, which give no access, as JSON for listings (server/catalog/rights.h). One reference, or NULL. */
+    /* The inactive roles and tokens, for rf_inactive_next (server/catalog/rights.h). One reference, or NULL. */
     struct rf_blob *inactive;
 };
 

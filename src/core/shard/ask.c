@@ -264,6 +264,18 @@ void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     message->row = key;
 }
 
+void rf_ask_all_to_read(struct rf_shard *shard, struct rf_slot *slot, bool digest)
+{
+    slot->acks = (struct rf_counts){{0, 0}};
+    slot->attempt++;
+    for (uint32_t r = 0; r < slot->n; r++) {
+        if (slot->replicas[r].state != RF_REPLICA_DOWN) {
+            slot->replicas[r].state = RF_REPLICA_ASKED;
+            rf_ask_read(shard, slot, &slot->replicas[r], digest);
+        }
+    }
+}
+
 void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struct rf_slice key,
                       struct rf_slice context)
 {

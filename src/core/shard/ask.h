@@ -13,6 +13,8 @@ void rf_forward_write(struct rf_shard *shard, struct rf_slot *slot);
 void rf_ask_update(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica);
 void rf_ask_read(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                  bool digest);
+/* Begins a round in which all replicas that are not down are read. */
+void rf_ask_all_to_read(struct rf_shard *shard, struct rf_slot *slot, bool digest);
 /* Sets the keys of a listing's scan, from the fields of a LIST. */
 void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struct rf_slice key,
                       struct rf_slice context);

@@ -37,14 +37,7 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
         return;
     }
     slot->needed = rf_quorum(slot, witnesses);
-    slot->acks = (struct rf_counts){{0, 0}};
-    slot->attempt++;
-    for (uint32_t r = 0; r < slot->n; r++) {
-        if (slot->replicas[r].state != RF_REPLICA_DOWN) {
-            slot->replicas[r].state = RF_REPLICA_ASKED;
-            rf_ask_read(shard, slot, &slot->replicas[r], true);
-        }
-    }
+    rf_ask_all_to_read(shard, slot, true);
     advance(shard, slot);
 }
 

@@ -95,14 +95,7 @@ static void recall(struct rf_shard *shard, struct rf_slot *slot)
 static void gather(struct rf_shard *shard, struct rf_slot *slot)
 {
     slot->as.update.round = RF_UPDATE_GATHERING;
-    slot->acks = (struct rf_counts){{0, 0}};
-    slot->attempt++;
-    for (uint32_t r = 0; r < slot->n; r++) {
-        if (slot->replicas[r].state != RF_REPLICA_DOWN) {
-            slot->replicas[r].state = RF_REPLICA_ASKED;
-            rf_ask_read(shard, slot, &slot->replicas[r], false);
-        }
-    }
+    rf_ask_all_to_read(shard, slot, false);
     if (rf_slot_is_weak(slot)) {
         slot->as.update.hurries = !rf_slot_wait(shard, slot, shard->config.request_timeout_us / 8);
     }

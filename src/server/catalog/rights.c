@@ -34,25 +34,40 @@ static void set_rates(const struct rf_rights *rights, struct rf_auth *auth)
     }
 }
 
-/* A role of the cluster hides the one of its name in the tokens file. That must not end when a restore from snapshots deactivates it,
- * because the file's role may be wider. False without memory. */
-static bool hide_file_roles(struct rf_tokens *tokens, const struct rf_blob *inactive)
+/* The list has three strings for each entry, each with its terminator: kind, name and JSON object. */
+#define HIDING_ROLE "hiding"
+
+bool rf_inactive_next(const struct rf_auth *auth, size_t *offset, struct rf_inactive *ret_entry)
 {
-    json_t *root = json_loadb((const char *)inactive->data, inactive->size, 0, NULL);
-    if (root == NULL) {
+    if (auth->inactive == NULL || *offset == auth->inactive->size) {
         return false;
     }
-    json_t  *hiding = json_object_get(root, "roles");
-    uint32_t n_kept = 0;
-    for (uint32_t i = 0; i < tokens->n_roles; i++) {
-        if (!json_is_true(json_object_get(root, "hides")) ||
-            json_object_get(hiding, tokens->roles[i].name) == NULL) {
-            tokens->roles[n_kept++] = tokens->roles[i];
-        }
-    }
-    tokens->n_roles = n_kept;
-    json_decref(root);
+    const char *kind = (const char *)auth->inactive->data + *offset;
+    const char *name = kind + strlen(kind) + 1;
+    const char *json = name + strlen(name) + 1;
+    *offset += (size_t)(json - kind) + strlen(json) + 1;
+    *ret_entry = (struct rf_inactive){.is_token = strcmp(kind, RF_RIGHTS_TOKEN) == 0,
+                                      .hides = strcmp(kind, HIDING_ROLE) == 0,
+                                      .name = name,
+                                      .json = json};
     return true;
+}
+
+/* A role of the cluster hides the one of its name in the tokens file. That must not end when a restore from snapshots deactivates it,
+ * because the file's role may be wider. */
+static void hide_file_roles(struct rf_auth *auth)
+{
+    struct rf_tokens  *tokens = &auth->tokens;
+    struct rf_inactive entry;
+    for (size_t offset = 0; rf_inactive_next(auth, &offset, &entry);) {
+        uint32_t n_kept = 0;
+        for (uint32_t i = 0; i < tokens->n_roles; i++) {
+            if (!entry.hides || strcmp(entry.name, tokens->roles[i].name) != 0) {
+                tokens->roles[n_kept++] = tokens->roles[i];
+            }
+        }
+        tokens->n_roles = n_kept;
+    }
 }
 
 /* @param inactive borrowed; may be NULL */
@@ -72,10 +87,7 @@ static bool join(struct rf_catalog *catalog, struct rf_blob *inactive)
             "the last ones of the file are not in use\"",
             RF_TOKENS_MAX, RF_ROLES_MAX);
     }
-    if (inactive != NULL && !hide_file_roles(&auth->tokens, inactive)) {
-        rf_auth_drop(auth);
-        return false;
-    }
+    hide_file_roles(auth);
     rf_assert(auth->tokens.n <= RF_TOKENS_MAX && auth->tokens.n_roles <= RF_ROLES_MAX);
     rf_auth_seal(auth);
     set_rates(rights, auth);
@@ -352,44 +364,42 @@ static bool take_map(const struct rf_map *map, struct rf_tokens *ret_tokens)
     return rc != RF_NO_MEMORY;
 }
 
-/* Appends an object with the inactive entries of one kind. */
-static void put_inactive(const struct rf_map *map, const char *kind, const char *member,
-                         struct rf_buf *text)
+/* Appends the inactive entries whose names begin with `prefix`. @param member the one that names an entry in a listing */
+static void put_inactive(const struct rf_map *map, const char *prefix, const char *kind,
+                         const char *member, struct rf_buf *list)
 {
-    rf_json_open(text, member, "{");
     for (uint32_t i = 0; i < map->n_rights; i++) {
         const struct rf_map_right *right = &map->rights[i];
-        const char                *name = name_of(right->name, kind);
+        const char                *name = name_of(right->name, prefix);
         /* Release 0.4.0 may have added an active twin, which is the one that a revocation must find. */
         if (name == NULL || rf_map_right_digest(map, right->name + 1) != 0) {
             continue;
         }
         json_t *content = json_loadb((const char *)right->text->data, right->text->size, 0, NULL);
         json_object_del(content, "sha256");
-        char *dump = json_dumps(content, JSON_COMPACT);
-        if (dump != NULL) {
-            rf_json_name(text, name);
-            rf_buf_append_str(text, dump);
+        json_object_set_new(content, member, json_string(name));
+        json_object_set_new(content, "source", json_string("cluster"));
+        char *json = json_dumps(content, JSON_COMPACT);
+        if (json != NULL) {
+            rf_buf_append(list, kind, strlen(kind) + 1);
+            rf_buf_append(list, name, strlen(name) + 1);
+            rf_buf_append(list, json, strlen(json) + 1);
         }
-        free(dump);
+        free(json);
         json_decref(content);
     }
-    rf_json_close(text, "}");
 }
 
 /* NULL without memory. */
 static struct rf_blob *describe_inactive(const struct rf_map *map)
 {
-    struct rf_buf text = {0};
-    rf_json_open(&text, NULL, "{");
-    put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_ROLE, "roles", &text);
-    put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN, "tokens", &text);
+    struct rf_buf list = {0};
+    rf_blob_begin(&list);
     /* A role from a backup has never hidden one of this cluster's files, whose tokens must keep working. */
-    rf_json_bool(&text, "hides", rf_map_restores(map) != 0);
-    rf_json_close(&text, "}");
-    struct rf_blob *blob = text.failed ? NULL : rf_blob_copy(rf_buf_slice(&text));
-    rf_buf_fini(&text);
-    return blob;
+    put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_ROLE,
+                 rf_map_restores(map) != 0 ? HIDING_ROLE : RF_RIGHTS_ROLE, "name", &list);
+    put_inactive(map, RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN, RF_RIGHTS_TOKEN, "id", &list);
+    return rf_blob_end(&list);
 }
 
 bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map)

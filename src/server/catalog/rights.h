@@ -18,10 +18,20 @@
 /* Joins both sources in catalog->rights.auth. A role of the cluster goes before one of the file with the same name. False without
  * memory: nothing has changed. Thread: control's, or before there are threads. */
 bool rf_rights_join(struct rf_catalog *catalog);
-/* Takes the roles and tokens of a map, and joins them with the file's. The inactive ones become `inactive` of struct rf_auth, as
- * {"roles": {NAME: ROLE}, "tokens": {ID: TOKEN}, "hides": BOOL} without hashes. With "hides", the inactive roles still hide those of
- * the file. False without memory. Thread: control's. */
+/* Takes the roles and tokens of a map, and joins them with the file's. False without memory. Thread: control's. */
 bool rf_rights_follow(struct rf_catalog *catalog, const struct rf_map *map);
+
+/* A restored role or token, which gives no access until it is activated. */
+struct rf_inactive {
+    bool        is_token;
+    bool        hides; /* a role that still hides the one of its name in the tokens file */
+    const char *name;
+    const char *json; /* its object in a listing, without a hash */
+};
+
+/* Iterates over them, from *offset 0 on. The entry borrows `auth`. False: there are no more. Thread: any. */
+bool rf_inactive_next(const struct rf_auth *auth, size_t *offset, struct rf_inactive *ret_entry);
+
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
  * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it.
  * Thread: any. */

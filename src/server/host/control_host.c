@@ -605,7 +605,7 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
         rf_restored_rights_hear(host);
         rf_blob_drop(event.as.message.row.blob);
         return;
-    } else if (rf_restored_rights_hold_admission(host, &event.as.message)) {
+    } else if (rf_restored_rights_defer_admission(host, &event.as.message)) {
         rf_blob_drop(event.as.message.row.blob);
         return;
     }

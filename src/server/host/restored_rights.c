@@ -155,7 +155,7 @@ bool rf_restored_rights_follow(struct rf_control_host *host, const struct rf_map
     return good;
 }
 
-bool rf_restored_rights_hold(struct rf_control_host *host, const char *name)
+bool rf_restored_rights_defer(struct rf_control_host *host, const char *name)
 {
     bool holds =
         is_pending(host, rf_control_map(host->control)) && strcmp(name, RF_RIGHTS_RESTORES) != 0;
@@ -163,15 +163,15 @@ bool rf_restored_rights_hold(struct rf_control_host *host, const char *name)
     return holds;
 }
 
-bool rf_restored_rights_hold_admission(struct rf_control_host  *host,
-                                       const struct rf_message *message)
+bool rf_restored_rights_defer_admission(struct rf_control_host  *host,
+                                        const struct rf_message *message)
 {
     char             why[320];
     struct rf_reader reader = rf_reader(message->body);
     /* The message begins with the sender's cluster id. Without a majority nothing can be agreed, and the machine's answer says so. */
     return message->kind == RF_MSG_FORM_ASK && rf_get_u64(&reader) == 0 &&
            is_pending(host, rf_control_map(host->control)) &&
-           !rf_topology_lacks_majority(host, why) && rf_restored_rights_hold(host, "");
+           !rf_topology_lacks_majority(host, why) && rf_restored_rights_defer(host, "");
 }
 
 /* ---- The proposal ---- */

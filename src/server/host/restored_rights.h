@@ -30,12 +30,12 @@ void rf_restored_rights_load(struct rf_restored_rights *self, const struct rf_no
                              struct rf_problems *problems);
 /* As rf_rights_follow, but it deactivates the roles and tokens of a map that still has them from the snapshots. */
 bool rf_restored_rights_follow(struct rf_control_host *host, const struct rf_map *map);
-/* Must the change of this entry of the map wait for the deactivation? If so, the next tick proposes that. */
-bool rf_restored_rights_hold(struct rf_control_host *host, const char *name);
+/* If the change of this entry of the map must wait for the deactivation, requests that for the next tick, and returns true. */
+bool rf_restored_rights_defer(struct rf_control_host *host, const char *name);
 /* The same for a message, which the caller then drops. An empty node that asks to be admitted must wait, because it would accept the
  * tokens in the map that it gets. It asks again by itself. */
-bool rf_restored_rights_hold_admission(struct rf_control_host  *host,
-                                       const struct rf_message *message);
+bool rf_restored_rights_defer_admission(struct rf_control_host  *host,
+                                        const struct rf_message *message);
 /* Appends to the node's report which deactivation it knows to be in effect, if any. */
 void rf_restored_rights_encode(const struct rf_control_host *host, struct rf_buf *body);
 /* Looks for a confirmation of the map's deactivation. To be called when a report has come. */

@@ -486,7 +486,7 @@ static bool waits_for_restore(struct rf_control_host *host, struct rf_topology_a
     const struct rf_topology_change *change = &ask->changes[ask->n_given];
     uint64_t                         now_us = rf_clock_now().mono_us;
     if (change->command != RF_TOPOLOGY_GRANT ||
-        !rf_restored_rights_hold(host, change->entry.name)) {
+        !rf_restored_rights_defer(host, change->entry.name)) {
         return false;
     }
     ask->until_us = ask->until_us == 0 ? now_us + AGREE_WITHIN_US : ask->until_us;

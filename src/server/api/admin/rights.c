@@ -92,33 +92,16 @@ void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens, bool
     rf_json_close(body, "]");
 }
 
-/* The inactive "roles" or "tokens" by their names. The caller releases the object; NULL: there are none. */
-static json_t *load_inactive(const struct rf_exchange *exchange, const char *kind)
+static void put_inactive(struct rf_buf *body, const struct rf_exchange *exchange, bool tokens)
 {
-    const struct rf_blob *text = exchange->host->live.auth->inactive;
-    json_t *all = text == NULL ? NULL : json_loadb((const char *)text->data, text->size, 0, NULL);
-    json_t *some = json_incref(json_object_get(all, kind));
-    json_decref(all);
-    return some;
-}
-
-/* @param member the one that names a role or token */
-static void put_inactive(struct rf_buf *body, const struct rf_exchange *exchange, const char *kind,
-                         const char *member)
-{
-    json_t     *inactive = load_inactive(exchange, kind), *one = NULL;
-    const char *name = NULL;
+    struct rf_inactive entry;
     rf_json_open(body, "inactive", "[");
-    json_object_foreach (inactive, name, one) {
-        json_object_set_new(one, member, json_string(name));
-        json_object_set_new(one, "source", json_string("cluster"));
-        char *text = json_dumps(one, JSON_COMPACT);
-        body->failed = body->failed || text == NULL;
-        rf_json_item(body, text == NULL ? "" : text);
-        free(text);
+    for (size_t offset = 0; rf_inactive_next(exchange->host->live.auth, &offset, &entry);) {
+        if (entry.is_token == tokens) {
+            rf_json_item(body, entry.json);
+        }
     }
     rf_json_close(body, "]");
-    json_decref(inactive);
 }
 
 void rf_api_role_list(struct rf_exchange *exchange)
@@ -126,7 +109,7 @@ void rf_api_role_list(struct rf_exchange *exchange)
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
     rf_api_put_roles(&body, &exchange->host->live.auth->tokens);
-    put_inactive(&body, exchange, "roles", "name");
+    put_inactive(&body, exchange, false);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }
@@ -136,7 +119,7 @@ void rf_api_token_list(struct rf_exchange *exchange)
     struct rf_buf body = {0};
     rf_json_open(&body, NULL, "{");
     rf_api_put_tokens(&body, &exchange->host->live.auth->tokens, false);
-    put_inactive(&body, exchange, "tokens", "id");
+    put_inactive(&body, exchange, true);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }
@@ -185,16 +168,15 @@ static void change_named(struct rf_exchange *exchange, const char *kind, const c
     }
 }
 
-/* Is the name in the path among the inactive "roles" or "tokens"? */
-static bool is_inactive(const struct rf_exchange *exchange, const char *kind)
+/* Is the name in the path that of an inactive token, or role? */
+static bool is_inactive(const struct rf_exchange *exchange, bool is_token)
 {
-    json_t     *inactive = load_inactive(exchange, kind), *one = NULL;
-    const char *name = NULL;
-    bool        found = false;
-    json_object_foreach (inactive, name, one) {
-        found = found || rf_slice_is(exchange->captured[0], name);
+    struct rf_inactive entry;
+    bool               found = false;
+    for (size_t offset = 0; rf_inactive_next(exchange->host->live.auth, &offset, &entry);) {
+        found =
+            found || (entry.is_token == is_token && rf_slice_is(exchange->captured[0], entry.name));
     }
-    json_decref(inactive);
     return found;
 }
 
@@ -280,7 +262,7 @@ void rf_api_role_activate(struct rf_exchange *exchange)
 
 void rf_api_role_remove(struct rf_exchange *exchange)
 {
-    change_named(exchange, is_inactive(exchange, "roles") ? INACTIVE_ROLE : RF_RIGHTS_ROLE, "name",
+    change_named(exchange, is_inactive(exchange, false) ? INACTIVE_ROLE : RF_RIGHTS_ROLE, "name",
                  "");
 }
 
@@ -292,7 +274,7 @@ void rf_api_token_activate(struct rf_exchange *exchange)
 void rf_api_token_revoke(struct rf_exchange *exchange)
 {
     /* A token of this name in the tokens file still works, so removing an inactive one must not pass for its revocation. */
-    bool means_inactive = !rf_api_token_exists(exchange) && is_inactive(exchange, "tokens");
+    bool means_inactive = !rf_api_token_exists(exchange) && is_inactive(exchange, true);
     change_named(exchange, means_inactive ? INACTIVE_TOKEN : RF_RIGHTS_TOKEN, "id", "");
 }
 
