@@ -13,8 +13,8 @@ FILES = ["items", "raw", "batch", "reads", "list", "watch", "transfer", "sibling
 SAMPLE = {"test_ttl", "test_delete", "test_every_item_once", "test_concurrent_writes_become_siblings", "test_a_context_replaces_only_what_it_has_seen",
           "test_if_match_compares_strongly", "test_pause_and_resume", "test_former_owners_delete_rows", "test_restore_of_siblings",
           "test_a_dropped_table_comes_from_the_last_backup_that_has_it"}
-# The first two compare the text of a definition, and the last has more tables than may have an engine.
-UNFIT = {"test_what_cannot_change", "test_copies_and_quorums_change", "test_many_tables"}
+# The first two compare the text of a definition, the third has more tables than may have an engine, and the last looks for tombstones in SSTables.
+UNFIT = {"test_what_cannot_change", "test_copies_and_quorums_change", "test_many_tables", "test_former_owner_brings_no_deleted_item_back"}
 # These kill all replicas of an item at once, expect old rows on a node that was killed, or wait for reads of the disk.
 NEED_A_DISK = {"test_one_disk_is_lost_and_the_log_of_the_other", "test_keys_survive_a_restart_of_all", "test_killed_while_it_is_taken",
                "test_later_owner_that_was_not_restored", "test_hints_expire", "test_cold_blocks_are_read_in_other_threads"}
