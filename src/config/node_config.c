@@ -74,7 +74,7 @@ const struct rf_setting rf_node_settings[] = {
     {"http.cors_origins", RF_SET_ORIGINS, AT(http.cors_origins), 0, 0, "", NULL, LIVE,
      "web pages of these origins may use the API from a browser (CORS); \"*\": all pages"},
     {"limits.max_value", RF_SET_SIZE, AT(limits.max_value_bytes), 0, 64 << 20, "8MiB", NULL, LIVE,
-     "size of the largest value"},
+     "size of the largest value. At most an eighth of the process's memory, and unless set, a sixteenth"},
     {"limits.request_timeout", RF_SET_TIME, AT(limits.request_timeout_ms), 100, 600000, "2s", NULL,
      START, "how long a request waits for replicas"},
     {"limits.requests_per_second", RF_SET_INT, AT(limits.requests_per_second), 0, 10000000, "0",
@@ -110,10 +110,13 @@ const struct rf_setting rf_node_settings[] = {
     {"storage.block_cache", RF_SET_SIZE, AT(storage.block_cache_bytes), 0, 1024 * GIB, "64MiB",
      NULL, START,
      "memory for blocks, indexes and filters of data files; 0: no cache. Unless set, at most a sixteenth of the process's memory"},
+    {"storage.file_max", RF_SET_SIZE, AT(storage.file_max_bytes), 64 << 10, 64 * GIB, "1GiB", NULL,
+     START,
+     "largest size of a data file (SSTable), under every compaction strategy. A larger compaction commits after each file"},
     {"storage.open_files", RF_SET_INT, AT(storage.open_files), 1, 1 << 20, "4096", NULL, START,
      "data files that are kept open; at most an eighth of the process's limit of open files"},
     {"storage.wal_max", RF_SET_SIZE, AT(storage.wal_max_bytes), 1 << 20, 64 * GIB, "1GiB", NULL,
-     START, "size of the write-ahead log"},
+     START, "size of the write-ahead log. It shrinks further when the disk fills up"},
     {"storage.change_log", RF_SET_SIZE, AT(storage.change_log_bytes), 0, 1024 * GIB, "0", NULL,
      START,
      "so much more of the write-ahead log is kept for `ringfort changes` and the clients' `changes()`; 0: the node offers no changes"},
@@ -330,6 +333,7 @@ struct rf_result rf_node_config_read(struct rf_document    *document,
         check_together(&config, document, problems);
         take_place(&config, document, problems);
         config.given.client_memory = gives(document, "limits", "client_memory");
+        config.given.max_value = gives(document, "limits", "max_value");
         config.given.memtable = gives(document, "storage", "memtable");
         config.given.memtable_total = gives(document, "storage", "memtable_total");
         config.given.block_cache = gives(document, "storage", "block_cache");
@@ -364,6 +368,9 @@ static void lower_budget(int64_t *budget, bool is_given, uint64_t share, int64_t
 void rf_node_config_fit(struct rf_node_config *config, uint64_t memory_bytes)
 {
     const int64_t mib = 1 << 20;
+    /* A compaction holds the largest value four times, and a request and a flush each hold it twice. */
+    lower_budget(&config->limits.max_value_bytes, false,
+                 memory_bytes / (config->given.max_value ? 8 : 16), mib);
     /* The largest value must fit as base64, or no client could ever write it. */
     lower_budget(&config->limits.client_memory_bytes, config->given.client_memory, memory_bytes / 4,
                  config->limits.max_value_bytes / 2 * 3 + mib);

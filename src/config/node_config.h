@@ -68,6 +68,7 @@ struct rf_node_config {
         int64_t memtable_bytes;
         int64_t memtable_total_bytes;
         int64_t block_cache_bytes; /* 0: none */
+        int64_t file_max_bytes;
         int64_t open_files;
         int64_t wal_max_bytes;
         int64_t change_log_bytes; /* 0: none */
@@ -101,7 +102,7 @@ struct rf_node_config {
     } plugins;
     char tables_dir[RF_PATH_MAX + 1];
     struct {
-        bool client_memory, memtable, memtable_total, block_cache, partitions;
+        bool max_value, client_memory, memtable, memtable_total, block_cache, partitions;
     } given; /* the file sets these itself */
 };
 

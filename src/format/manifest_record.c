@@ -8,6 +8,7 @@
 #define RECORD_FORMAT 4u         /* 3 has no edits of the kinds FLUSHED and SCRUB */
 #define ENGINE_FORMAT                                                                              \
     5u /* only of records with an INSTANCE, so that earlier releases read the others */
+#define PIECES_FORMAT 6u /* only of records with a RESERVE or a RESUME */
 #define FLAG_SNAPSHOT 1u
 
 /* Edits of all kinds share the fields of one layout. */
@@ -23,6 +24,12 @@ static struct rf_edit as_stored(const struct rf_edit *edit)
         stored.first_token = edit->scrub.began_ms;
         stored.last_token = edit->scrub.ended_ms;
         stored.max_hlc = edit->scrub.limit;
+    } else if (edit->kind == RF_EDIT_RESUME) {
+        stored.level = edit->resume.level;
+        stored.size = edit->resume.max_bytes;
+        stored.first_token = edit->resume.token;
+        stored.last_token = edit->resume.run;
+        stored.max_hlc = edit->resume.layout;
     }
     return stored;
 }
@@ -42,12 +49,13 @@ static void put_edit(struct rf_buf *buf, const struct rf_edit *edit)
 
 static uint16_t format_of(const struct rf_edit *edits, uint32_t n_edits)
 {
+    enum rf_edit_kind last = RF_EDIT_ADD;
     for (uint32_t i = 0; i < n_edits; i++) {
-        if (edits[i].kind == RF_EDIT_INSTANCE) {
-            return ENGINE_FORMAT;
-        }
+        last = edits[i].kind > last ? edits[i].kind : last;
     }
-    return RECORD_FORMAT;
+    return last > RF_EDIT_INSTANCE    ? PIECES_FORMAT
+           : last == RF_EDIT_INSTANCE ? ENGINE_FORMAT
+                                      : RECORD_FORMAT;
 }
 
 void rf_manifest_record_encode(struct rf_buf *buf, const struct rf_manifest_record *record,
@@ -97,7 +105,7 @@ struct rf_result rf_manifest_record_decode(struct rf_slice           *bytes,
         return rf_result(RF_CORRUPT);
     }
     uint16_t format = (uint16_t)rf_load_le(at + 16, 2);
-    if (format > ENGINE_FORMAT || format < RF_MANIFEST_FORMAT_EARLY) {
+    if (format > PIECES_FORMAT || format < RF_MANIFEST_FORMAT_EARLY) {
         return rf_result(RF_WRONG_VERSION);
     }
     *ret_record = (struct rf_manifest_record){
@@ -123,7 +131,8 @@ struct rf_result rf_manifest_edit(const struct rf_manifest_record *record, uint3
     uint64_t       kind = rf_load_le(at, 4);
     uint64_t       last = record->format < RECORD_FORMAT   ? RF_EDIT_WHOLE
                           : record->format < ENGINE_FORMAT ? RF_EDIT_SCRUB
-                                                           : RF_EDIT_INSTANCE;
+                          : record->format < PIECES_FORMAT ? RF_EDIT_INSTANCE
+                                                           : RF_EDIT_RESUME;
     if (kind < RF_EDIT_ADD || kind > last) {
         return rf_result(RF_CORRUPT);
     }
@@ -140,6 +149,17 @@ struct rf_result rf_manifest_edit(const struct rf_manifest_record *record, uint3
         *ret_edit = (struct rf_edit){.kind = RF_EDIT_FLUSHED,
                                      .table = rf_load_le(at + 16, 8),
                                      .flushed = {rf_load_le(at + 32, 8), rf_load_le(at + 40, 8)}};
+        return rf_result(RF_OK);
+    }
+    if (kind == RF_EDIT_RESUME) {
+        *ret_edit = (struct rf_edit){.kind = RF_EDIT_RESUME,
+                                     .file = rf_load_le(at + 8, 8),
+                                     .table = rf_load_le(at + 16, 8),
+                                     .resume = {.level = (uint32_t)rf_load_le(at + 4, 4),
+                                                .max_bytes = rf_load_le(at + 24, 8),
+                                                .token = rf_load_le(at + 32, 8),
+                                                .run = rf_load_le(at + 40, 8),
+                                                .layout = rf_load_le(at + 48, 8)}};
         return rf_result(RF_OK);
     }
     if (record->format == RF_MANIFEST_FORMAT_EARLY && kind == RF_EDIT_WHOLE) {

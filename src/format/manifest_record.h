@@ -22,6 +22,10 @@ enum rf_edit_kind {
     /* The table has rows in the instance `file` of a storage engine; 0: in none. `level` is the instance's longest key, `size`
      * its last batch, and `max_hlc` its bound. */
     RF_EDIT_INSTANCE = 7,
+    /* The next record adds this file, although its number is below the `next_file` of earlier records. */
+    RF_EDIT_RESERVE = 8,
+    /* The file's rows before `resume.token` are in the output of an unfinished compaction. File 0 ends all such edits of the table. */
+    RF_EDIT_RESUME = 9,
 };
 
 #define RF_LOSS_OF_VOLATILE 1u /* `level` of a loss: the rows were in a volatile engine */
@@ -44,6 +48,15 @@ static inline bool rf_log_point_before(struct rf_log_point a, struct rf_log_poin
     return a.run != b.run ? a.run < b.run : a.seq < b.seq;
 }
 
+/* What a compaction writes, and where it continues. */
+struct rf_resume {
+    uint64_t token;     /* the first one that is not compacted yet */
+    uint64_t run;       /* the id of the run that it writes; 0: a new one */
+    uint64_t max_bytes; /* output_max_bytes of its plan */
+    uint64_t layout;    /* it has dropped rows that the node does not own in this layout; 0: none */
+    uint32_t level;
+};
+
 struct rf_edit {
     enum rf_edit_kind kind;
     uint32_t          level;                   /* ADD */
@@ -56,6 +69,7 @@ struct rf_edit {
     uint64_t              loss;    /* LOSS, WHOLE: its number in the partition, ascending */
     struct rf_log_point   flushed; /* FLUSHED, which has only this and `table` */
     struct rf_scrub_place scrub;   /* SCRUB, which has only this */
+    struct rf_resume      resume;  /* RESUME, which has only this, `file` and `table` */
 };
 
 struct rf_manifest_record {

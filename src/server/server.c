@@ -251,6 +251,7 @@ static bool open_db(struct rf_server *server)
         .secret = random[1],
         .memtable_max = (uint64_t)config->storage.memtable_bytes,
         .memtable_total_max = (uint64_t)config->storage.memtable_total_bytes,
+        .file_max = (uint64_t)config->storage.file_max_bytes,
         .block_cache = (uint64_t)config->storage.block_cache_bytes,
         .open_files = count_open_files(config),
         .wal_max = (uint64_t)config->storage.wal_max_bytes,

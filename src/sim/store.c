@@ -16,6 +16,7 @@
 /* Small, so that a short simulation rotates logs, flushes and merges. */
 #define SEGMENT_BYTES (32u * 1024)
 #define MEMTABLE_BYTES (64u * 1024)
+#define FILE_BYTES 2048u
 #define WAL_BYTES (256u * 1024)
 #define SMALL_CHANGE_LOG 2u            /* segments */
 #define COLD_ONE_IN 3u                 /* reads of files that must wait for the disk */
@@ -227,6 +228,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
         .secret = store->config.seed,
         .memtable_max = MEMTABLE_BYTES,
         .memtable_total_max = store->config.seed % 2 == 0 ? 0 : memory * store->config.n_shards,
+        .file_max = store->config.seed % 7 < 5 ? FILE_BYTES << store->config.seed % 7 : 0,
         .wal_max = WAL_BYTES,
         .disk_reserve = DISK_RESERVE,
         .block_cache = store->config.seed % 3 == 0 ? 0 : BLOCK_CACHE_BYTES * store->config.n_shards,

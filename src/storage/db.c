@@ -215,6 +215,7 @@ struct rf_result rf_db_open(const struct rf_db_config *config, struct rf_db **re
     rf_assert(config->segment_max != 0 && config->disk_reserve <= 10000);
     rf_open_files_init(&db->open_files, config->open_files);
     db->home.open_files = &db->open_files;
+    db->home.merge_memory = &db->merge_memory;
     db->space.home = &db->home;
     db->snapshots.home = &db->home;
     db->snapshots.space = &db->space;

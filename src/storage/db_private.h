@@ -118,6 +118,7 @@ struct rf_db {
     struct rf_old_log    old_log;
     struct rf_space      space;
     struct rf_open_files open_files;
+    _Atomic uint64_t     merge_memory;
     struct rf_snapshots  snapshots;
     struct rf_blob     **meta; /* rows that rf_db_meta has returned */
     uint32_t             n_meta, cap_meta;

@@ -221,14 +221,20 @@ static struct rf_result promise(struct rf_store *store, const struct rf_store_op
     return rf_log_queue_wait(&store->log, sync, seq, done);
 }
 
-/* The highest version of the key that a volatile engine may have lost; 0: none, or the key has a row. */
+/* The highest version of the key that a volatile engine may have lost; 0: none, or the key has a value or a later row. */
 static uint64_t lost_with_engine(const struct rf_store *store, const struct rf_store_op *op,
                                  const struct rf_lookup *row)
 {
     const struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
-    return rf_row_exists(&row->search.best) || rf_policy_may_have_siblings(&table->policy)
+    const struct rf_row         *found = &row->search.best;
+    uint64_t                     lost =
+        rf_policy_may_have_siblings(&table->policy)
+                                ? 0
+                                : rf_volatile_loss_hlc(store, rf_table_part(&store->tables, table, op->token));
+    /* An older dead row proves nothing, because it was in a file. */
+    return rf_row_exists(found) && (!rf_row_is_valueless(found) || found->version.hlc > lost)
                ? 0
-               : rf_volatile_loss_hlc(store, rf_table_part(&store->tables, table, op->token));
+               : lost;
 }
 
 /* Would the coordinator store the record's row again, although that may have been deleted, and lost with its tombstone? With

@@ -203,7 +203,7 @@ static struct rf_result load(struct rf_store *store, struct rf_part *saved, uint
         rf_merge_rows_add_memtable(&merge, saved->frozen, 0, rf_slice(NULL, 0));
     }
     for (uint32_t i = 0; rf_ok(result) && i < saved->n_files; i++) {
-        result = rf_merge_rows_add_whole_sst(&merge, saved->files[i]->sst);
+        rf_merge_rows_add_whole_sst(&merge, saved->files[i]->sst);
     }
     if (rf_ok(result)) {
         result = rf_merge_rows_start(&merge);

@@ -223,8 +223,8 @@ static struct rf_result adopt_file(struct rf_db *db, uint32_t partition, uint64_
     return rf_result(RF_OK);
 }
 
-/* Repairs a manifest that is missing or has unreadable bytes. These may have named the files from `adopt_from` on, so the valid ones
- * are added. Of rows that exist twice, the newer version counts. @param lose the bytes may also have named losses. */
+/* Repairs a manifest that is missing or has unreadable bytes. These may have named files, and the instances from `adopt_from` on, so the
+ * valid ones are added. Of rows that exist twice, the newer version counts. @param lose the bytes may also have named losses. */
 static struct rf_result mend_manifest(struct rf_db *db, uint32_t partition,
                                       const struct seen_files *seen, uint64_t adopt_from, bool lose)
 {
@@ -235,9 +235,9 @@ static struct rf_result mend_manifest(struct rf_db *db, uint32_t partition,
     uint32_t         n = 0;
     struct rf_result result = rf_result(edits == NULL ? RF_NO_MEMORY : RF_OK);
     for (uint32_t i = 0; rf_ok(result) && i < seen->n; i++) {
-        uint64_t number = seen->numbers[i];
-        if (number >= adopt_from &&
-            !rf_manifest_holds(&db->partitions[partition].manifest, number)) {
+        uint64_t                  number = seen->numbers[i];
+        const struct rf_manifest *manifest = &db->partitions[partition].manifest;
+        if (rf_manifest_may_have_added(manifest, number) && !rf_manifest_holds(manifest, number)) {
             result = adopt_file(db, partition, number, edits, &n);
         }
     }
@@ -352,6 +352,10 @@ static struct rf_result open_partition(struct rf_db *db, uint32_t partition)
     }
     if (rf_ok(result)) {
         spread_restored(db, partition);
+        const struct rf_tables *tables = &rf_store_of_partition(db, partition)->tables;
+        for (uint32_t t = 0; t < tables->n; t++) {
+            rf_part_copy_resumes(&tables->list[t]->parts[partition]);
+        }
     }
     return result;
 }

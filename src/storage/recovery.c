@@ -178,7 +178,7 @@ static struct rf_result begin_logs(struct rf_db *db, const struct log_reader *re
             .secret = db->log_run.secret,
             .segment = db->log_run.first_segment,
             .next_seq = db->log_run.first_seq[s],
-            .segment_max = config->segment_max,
+            .segment_max = rf_jobs_segment_max(&db->stores[s].jobs),
             .allocate = config->wal_allocate,
             .part_seq = history->part_seq,
         };

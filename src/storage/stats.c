@@ -50,7 +50,7 @@ static uint64_t count_engine_bytes(const struct rf_part *part)
 /* A volatile engine's part keeps some files after the instance has got their rows (part/volatile.h). */
 static bool is_in_instance(const struct rf_data_file *file)
 {
-    return file->moved == RF_MOVED_ALL;
+    return rf_moved_is_done(file->moved);
 }
 
 static void add_tables(struct rf_store_stats *stats, const struct rf_tables *tables)

@@ -248,13 +248,17 @@ static struct rf_result dump_table_file(struct rf_fs fs, const char *path, const
     return result;
 }
 
-/* The fields that only edits of the kinds `flushed` and `scrub` have. */
+/* The fields that only edits of the kinds `flushed`, `resume` and `scrub` have. */
 static void put_positions(struct output *output, const struct rf_edit *edit)
 {
     if (edit->kind == RF_EDIT_FLUSHED) {
         rf_buf_printf(&output->line,
                       output->json ? ",\"run\":%llu,\"seq\":%llu" : " run=%llu seq=%llu",
                       (unsigned long long)edit->flushed.run, (unsigned long long)edit->flushed.seq);
+    } else if (edit->kind == RF_EDIT_RESUME) {
+        rf_buf_printf(&output->line,
+                      output->json ? ",\"next_token\":\"%016llx\"" : " next_token=%016llx",
+                      (unsigned long long)edit->resume.token);
     } else if (edit->kind == RF_EDIT_SCRUB) {
         rf_buf_printf(
             &output->line,
@@ -269,8 +273,8 @@ static void put_positions(struct output *output, const struct rf_edit *edit)
 static void print_edit(struct output *output, const struct rf_manifest_record *record,
                        const struct rf_edit *edit)
 {
-    static const char *const kinds[] = {"?",     "add",     "remove", "loss",
-                                        "whole", "flushed", "scrub",  "instance"};
+    static const char *const kinds[] = {"?",       "add",   "remove",   "loss",    "whole",
+                                        "flushed", "scrub", "instance", "reserve", "resume"};
     rf_buf_printf(
         &output->line,
         output->json

@@ -382,7 +382,7 @@ static bool merge_files(struct dump *dump)
     bool                 good = true;
     struct rf_result     read = rf_merge_rows_init(&merge, dump->n_files);
     for (uint32_t i = 0; rf_ok(read) && i < dump->n_files; i++) {
-        read = rf_merge_rows_add_whole_sst(&merge, dump->files[i].sst);
+        rf_merge_rows_add_whole_sst(&merge, dump->files[i].sst);
     }
     read = rf_ok(read) ? rf_merge_rows_start(&merge) : read;
     while (good && rf_ok(read) && !merge.end) {

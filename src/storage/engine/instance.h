@@ -95,6 +95,12 @@ static inline bool rf_instance_fits(const struct rf_instance *instance, struct r
     return key.size <= instance->max_key - RF_ENTRY_KEY_HEAD;
 }
 
+/* A tombstone or a marker. These must stay for days, so they lie in files beside a volatile instance, and take none of its memory. */
+static inline bool rf_row_is_valueless(const struct rf_row *row)
+{
+    return (row->flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) != 0;
+}
+
 /* Does it refuse new values? */
 static inline bool rf_instance_is_full(const struct rf_instance *instance)
 {

@@ -36,6 +36,7 @@ struct rf_db_config {
     uint64_t
         memtable_total_max; /* bytes of all memtables; above it the largest table is flushed, at
                                     twice as much writes are refused */
+    uint64_t file_max;      /* bytes of an SSTable, unless a key group or a row needs more */
     uint64_t block_cache;   /* bytes for blocks of files; less than 64 KiB per store: no cache */
     uint32_t open_files;    /* descriptors for the table files of all stores */
     uint64_t
@@ -73,8 +74,9 @@ static inline uint32_t rf_count_followers(const struct rf_db_config *config)
 struct rf_home {
     struct rf_db_config   config;
     struct rf_identity    identity;
-    _Atomic uint64_t      token_seed; /* for new files */
-    struct rf_open_files *open_files; /* the descriptors of table files */
+    _Atomic uint64_t      token_seed;   /* for new files */
+    struct rf_open_files *open_files;   /* the descriptors of table files */
+    _Atomic uint64_t     *merge_memory; /* bytes that compactions of large rows have claimed */
 };
 
 /* The store of one shard. */

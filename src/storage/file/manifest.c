@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "format/codec.h"
 #include "storage/file/whole_file.h"
 
 #define RECORDS_MAX 256u /* then a new file begins with a snapshot */
@@ -23,6 +24,8 @@ void rf_manifest_fini(struct rf_manifest *manifest)
     rf_mem_free(manifest->losses);
     rf_mem_free(manifest->flushed);
     rf_mem_free(manifest->instances);
+    rf_mem_free(manifest->resumes);
+    rf_buf_fini(&manifest->added_later);
     *manifest = (struct rf_manifest){0};
 }
 
@@ -101,6 +104,7 @@ static struct rf_result reserve(struct rf_manifest *manifest, uint32_t more)
     RF_TRY(grow_list(&manifest->losses, &manifest->cap_losses, manifest->n_losses + more));
     RF_TRY(grow_list(&manifest->flushed, &manifest->cap_flushed, manifest->n_flushed + more));
     RF_TRY(grow_list(&manifest->instances, &manifest->cap_instances, manifest->n_instances + more));
+    RF_TRY(grow_list(&manifest->resumes, &manifest->cap_resumes, manifest->n_resumes + more));
     return grow_list(&manifest->files, &manifest->cap_files, manifest->n_files + more);
 }
 
@@ -137,11 +141,34 @@ static void take_of_table(struct rf_edit *list, uint32_t *n, const struct rf_edi
     }
 }
 
+/* An unfinished compaction counts on its output to have the rows that it has passed. A loss or an instance ends that guarantee: a
+ * rebuild would find those rows in the inputs and copy none, and the next piece would delete them. */
+static void update_resumes(struct rf_manifest *manifest, const struct rf_edit *edit)
+{
+    bool of_file =
+        edit->kind == RF_EDIT_REMOVE || (edit->kind == RF_EDIT_RESUME && edit->file != 0);
+    bool of_table = edit->kind == RF_EDIT_LOSS || edit->kind == RF_EDIT_WHOLE ||
+                    edit->kind == RF_EDIT_INSTANCE ||
+                    (edit->kind == RF_EDIT_RESUME && edit->file == 0);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < manifest->n_resumes; i++) {
+        const struct rf_edit *one = &manifest->resumes[i];
+        if (!(of_file && one->file == edit->file) && !(of_table && one->table == edit->table)) {
+            manifest->resumes[n++] = *one;
+        }
+    }
+    if (edit->kind == RF_EDIT_RESUME && rf_manifest_holds(manifest, edit->file)) {
+        manifest->resumes[n++] = *edit;
+    }
+    manifest->n_resumes = n;
+}
+
 /* Applies the edit in memory. The caller has reserved room for one more entry in each list. */
 static void take_edit(struct rf_manifest *manifest, const struct rf_edit *edit)
 {
     uint32_t at = find_file(manifest, edit->file);
     rf_assert(at <= manifest->n_files);
+    update_resumes(manifest, edit);
     if (edit->kind == RF_EDIT_LOSS || edit->kind == RF_EDIT_WHOLE) {
         take_loss(manifest, edit);
     } else if (edit->kind == RF_EDIT_FLUSHED) {
@@ -159,10 +186,23 @@ static void take_edit(struct rf_manifest *manifest, const struct rf_edit *edit)
     }
 }
 
+static void note_added(struct rf_manifest *manifest, const struct rf_manifest_record *record,
+                       enum rf_edit_kind kind)
+{
+    struct rf_edit edit;
+    for (uint32_t i = 0; i < record->n_edits; i++) {
+        if (rf_ok(rf_manifest_edit(record, i, &edit)) && edit.kind == kind) {
+            rf_put_u64(&manifest->added_later, edit.file);
+        }
+    }
+}
+
 static struct rf_result take_record(struct rf_manifest              *manifest,
                                     const struct rf_manifest_record *record)
 {
     RF_TRY(reserve(manifest, record->n_edits));
+    rf_buf_clear(&manifest->added_later);
+    note_added(manifest, record, RF_EDIT_RESERVE);
     for (uint32_t i = 0; i < record->n_edits; i++) {
         struct rf_edit edit;
         RF_TRY(rf_manifest_edit(record, i, &edit));
@@ -172,6 +212,7 @@ static struct rf_result take_record(struct rf_manifest              *manifest,
         manifest->next_file = record->next_file;
     }
     manifest->generation = record->generation;
+    manifest->recorded_file = manifest->next_file;
     manifest->n_records++;
     return rf_result(RF_OK);
 }
@@ -185,18 +226,30 @@ static bool fits(const struct rf_manifest *manifest, const struct rf_manifest_re
            (manifest->n_records == 0 || record->generation == manifest->generation);
 }
 
-/* Is there a record of a later commit anywhere in these bytes? Then the bad bytes before it had been durable. */
-static bool is_followed(const struct rf_manifest *manifest, struct rf_slice bytes)
+/* Is there a record of a later commit anywhere in these bytes? Then the bad bytes before it had been durable. Notes the files that
+ * such records add. */
+static bool is_followed(struct rf_manifest *manifest, struct rf_slice bytes)
 {
+    bool found = false;
     for (size_t at = 0; at < bytes.size; at++) {
         struct rf_slice           rest = rf_slice(bytes.data + at, bytes.size - at);
         struct rf_manifest_record record;
         if (rf_ok(rf_manifest_record_decode(&rest, &record)) && fits(manifest, &record) &&
             record.number > manifest->n_records) {
-            return true;
+            note_added(manifest, &record, RF_EDIT_ADD);
+            found = true;
         }
     }
-    return false;
+    return found;
+}
+
+bool rf_manifest_may_have_added(const struct rf_manifest *manifest, uint64_t file)
+{
+    bool found = file >= manifest->recorded_file;
+    for (size_t at = 0; at < manifest->added_later.size; at += 8) {
+        found = found || rf_load_le(manifest->added_later.data + at, 8) == file;
+    }
+    return found;
 }
 
 static struct rf_result take_records(struct rf_manifest *manifest, struct rf_slice bytes,
@@ -219,7 +272,9 @@ static struct rf_result take_records(struct rf_manifest *manifest, struct rf_sli
         RF_TRY(take_record(manifest, &record));
         manifest->size = bytes.size - rest.size;
     }
-    return rf_result(manifest->n_records == 0 ? RF_CORRUPT : RF_OK);
+    return rf_result(manifest->added_later.failed ? RF_NO_MEMORY
+                     : manifest->n_records == 0   ? RF_CORRUPT
+                                                  : RF_OK);
 }
 
 static struct rf_result read_whole(struct rf_fs fs, const char *path, struct rf_buf *buf)
@@ -279,7 +334,7 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
                                        struct rf_buf *buf)
 {
     uint32_t n = manifest->n_files + manifest->n_losses + manifest->n_flushed +
-                 manifest->n_instances + 1 + n_edits;
+                 manifest->n_instances + manifest->n_resumes + 1 + n_edits;
     rf_assert(n <= RF_MANIFEST_EDITS_MAX);
     rf_assert(manifest->next_file >> 48 == manifest->partition);
     struct rf_edit *all = RF_NEW_ARRAY(struct rf_edit, n + 1);
@@ -298,6 +353,9 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
     }
     for (uint32_t i = 0; i < manifest->n_instances; i++) {
         all[n++] = manifest->instances[i];
+    }
+    for (uint32_t i = 0; i < manifest->n_resumes; i++) {
+        all[n++] = manifest->resumes[i];
     }
     if (manifest->scrub.began_ms != 0) {
         all[n++] = (struct rf_edit){.kind = RF_EDIT_SCRUB, .scrub = manifest->scrub};
@@ -319,6 +377,7 @@ static struct rf_result write_snapshot(struct rf_fs fs, struct rf_manifest *mani
     manifest->must_switch = false;
     manifest->generation++;
     manifest->n_records = 1;
+    manifest->recorded_file = record.next_file;
     manifest->size = buf->size;
     return rf_result(RF_OK);
 }
@@ -341,8 +400,34 @@ static struct rf_result append_record(struct rf_fs fs, struct rf_manifest *manif
     rf_assert(manifest->exists);
     rf_assert(!manifest->must_switch);
     manifest->n_records++;
+    manifest->recorded_file = record.next_file;
     manifest->size += buf->size;
     return rf_result(RF_OK);
+}
+
+/* If the last record is corrupt, recovery adds the files with numbers that no earlier record has covered. A file that was written while
+ * other jobs committed has a lower number, so a record of its own names it first. */
+static struct rf_result reserve_files(struct rf_fs fs, struct rf_manifest *manifest,
+                                      const struct rf_edit *edits, uint32_t n_edits,
+                                      struct rf_buf *buf)
+{
+    struct rf_edit *reserved = RF_NEW_ARRAY(struct rf_edit, n_edits);
+    uint32_t        n = 0;
+    bool            is_needed = false;
+    if (reserved == NULL) {
+        return rf_result(RF_NO_MEMORY);
+    }
+    for (uint32_t i = 0; i < n_edits; i++) {
+        if (edits[i].kind == RF_EDIT_ADD) {
+            reserved[n++] = (struct rf_edit){.kind = RF_EDIT_RESERVE, .file = edits[i].file};
+            is_needed = is_needed || edits[i].file < manifest->recorded_file;
+        }
+    }
+    struct rf_result result =
+        is_needed ? append_record(fs, manifest, reserved, n, buf) : rf_result(RF_OK);
+    rf_mem_free(reserved);
+    rf_buf_clear(buf);
+    return result;
 }
 
 struct rf_result rf_manifest_commit(struct rf_fs fs, struct rf_manifest *manifest,
@@ -356,8 +441,11 @@ struct rf_result rf_manifest_commit(struct rf_fs fs, struct rf_manifest *manifes
     }
     RF_TRY(reserve(manifest, n_edits));
     bool grow = manifest->exists && !manifest->must_switch && manifest->n_records < RECORDS_MAX;
-    struct rf_result result = grow ? append_record(fs, manifest, edits, n_edits, &buf)
+    struct rf_result result = grow ? reserve_files(fs, manifest, edits, n_edits, &buf)
                                    : write_snapshot(fs, manifest, edits, n_edits, &buf);
+    if (grow && rf_ok(result)) {
+        result = append_record(fs, manifest, edits, n_edits, &buf);
+    }
     rf_buf_fini(&buf);
     if (!rf_ok(result)) {
         manifest->must_switch = true;

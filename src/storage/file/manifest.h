@@ -6,6 +6,8 @@
 #ifndef RF_STORAGE_FILE_MANIFEST_H
 #define RF_STORAGE_FILE_MANIFEST_H
 
+#include <stdatomic.h>
+
 #include "base/fs.h"
 #include "format/manifest_record.h"
 #include "format/sst.h"
@@ -24,13 +26,19 @@ struct rf_manifest {
     uint32_t              n_flushed, cap_flushed;
     struct rf_edit       *instances; /* kind INSTANCE: at most one for each table */
     uint32_t              n_instances, cap_instances;
+    struct rf_edit       *resumes; /* kind RESUME: at most one for each file */
+    uint32_t              n_resumes, cap_resumes;
     struct rf_scrub_place scrub;
-    uint64_t next_file; /* next free number; unique in the node: partition in the top bits */
-    uint64_t generation;
-    uint64_t n_records; /* in the file */
-    uint64_t size;      /* of the file: where the next record goes */
-    bool     exists;
-    bool     must_switch; /* the tail is not clean: the next commit writes a new file */
+    /* The next free number, unique in the node: the partition is in the top bits. Any thread may take one. */
+    _Atomic uint64_t next_file;
+    uint64_t         recorded_file; /* `next_file` of the last record */
+    /* After loading, a u64 for each file that records behind the last valid one add, as far as that is known. */
+    struct rf_buf added_later;
+    uint64_t      generation;
+    uint64_t      n_records; /* in the file */
+    uint64_t      size;      /* of the file: where the next record goes */
+    bool          exists;
+    bool          must_switch; /* the tail is not clean: the next commit writes a new file */
 };
 
 /* What loading found. */
@@ -54,6 +62,8 @@ RF_CHECKED struct rf_result rf_manifest_load(struct rf_fs fs, struct rf_manifest
 RF_CHECKED struct rf_result rf_manifest_commit(struct rf_fs fs, struct rf_manifest *manifest,
                                                const struct rf_edit *edits, uint32_t n_edits);
 
+/* May a record that could not be loaded have added this file? Thread: recovery. */
+bool rf_manifest_may_have_added(const struct rf_manifest *manifest, uint64_t file);
 /* Makes the path of the partition's table file with this number. */
 void rf_manifest_sst_path(const struct rf_manifest *manifest, uint64_t file,
                           char ret_path[RF_MANIFEST_PATH]);

@@ -13,6 +13,7 @@
 #define SPARE_MAX                                                                                  \
     (4u << 20) /* bytes of the spare file: a thousandth of the disk within these bounds */
 #define SPARE_MIN (256u << 10)
+#define TIGHT_BYTES (UINT64_C(1) << 30) /* more than a node writes in a second */
 #define SPARE_SHARE 64u /* a disk on which it would take more than this share has none */
 
 /* Besides the reserve, room for the files that the memtables will become must stay free, so that a flush never
@@ -246,6 +247,12 @@ bool rf_space_is_ample(const struct rf_space *space)
 {
     return atomic_load_explicit(&space->level, memory_order_relaxed) == RF_SPACE_OK &&
            !rf_space_is_full(space);
+}
+
+bool rf_space_is_tight(const struct rf_space *space)
+{
+    return atomic_load(&space->free_bytes) <
+           atomic_load(&space->needed_bytes) + atomic_load(&space->reserve_bytes) + TIGHT_BYTES;
 }
 
 /* Would the last quarter of the reserve be touched, if this store wrote so many bytes and the others their memtables? The

@@ -44,6 +44,8 @@ void rf_space_measure(struct rf_space *space);
 bool rf_space_is_full(const struct rf_space *space);
 /* Is there more free space than the alarm asks for? Thread: any. */
 bool rf_space_is_ample(const struct rf_space *space);
+/* Could writes bring the disk below the alarm within a second? Thread: any. */
+bool rf_space_is_tight(const struct rf_space *space);
 /* Measures. Is only the part of the reserve left that deletes need? Thread: any. Blocks: as statvfs. */
 bool rf_space_is_critical(struct rf_space *space);
 /* Is this row refused for want of space? @param unwritten bytes that the store's log and flushes have yet to write.

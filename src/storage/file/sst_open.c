@@ -430,6 +430,21 @@ uint64_t rf_sst_index_bytes(const struct rf_sst *sst)
     return sst->old_indexes != NULL ? 0 : indexes + sst->info.bloom_size;
 }
 
+uint64_t rf_sst_largest_block(const struct rf_sst *sst)
+{
+    uint64_t largest = 0, begin = 0;
+    for (uint32_t i = 0; sst->old_indexes == NULL && i < sst->n_sections; i++) {
+        const struct rf_sst_section *section = &sst->sections[i];
+        largest = section->index_offset - begin > largest ? section->index_offset - begin : largest;
+        begin = section->index_offset + section->index_size + section->filter_size;
+    }
+    uint64_t ratio = sst->info.raw_bytes / sst->info.file_size;
+    uint64_t mean = sst->info.raw_bytes / sst->info.n_blocks;
+    largest *= ratio > 1 ? ratio : 1;
+    largest = largest > mean ? largest : mean;
+    return largest < RF_SST_BLOCK_MAX ? largest : RF_SST_BLOCK_MAX;
+}
+
 const uint64_t *rf_sst_samples(const struct rf_sst *sst, uint32_t *ret_n)
 {
     *ret_n = sst->n_samples;

@@ -8,6 +8,7 @@
 
 #define AHEAD_MAX (64u * 1024) /* bytes that a walk reads with one call */
 #define AHEAD_STEP 2048u       /* they grow by so many with each block */
+#define KEPT_MAX (256u * 1024) /* a walk frees larger buffers when it comes to a small block */
 
 /* ---- Blocks ------------------------------------------------------------------------------- */
 
@@ -370,11 +371,22 @@ static struct rf_result locate_next(struct rf_sst_iter *iter, uint64_t *ret_plac
     return rf_result(RF_OK);
 }
 
+static void free_buffers(struct rf_sst_block *block)
+{
+    rf_buf_fini(&block->stored);
+    rf_buf_fini(&block->raw);
+    block->fresh.sst = NULL;
+}
+
 /* The further a walk has come since its last seek, the more it reads ahead. */
 static struct rf_result read_on(struct rf_sst_iter *iter, uint64_t place)
 {
     uint32_t ahead = iter->block.ahead + AHEAD_STEP;
     iter->block.ahead = ahead < AHEAD_MAX ? ahead : AHEAD_MAX;
+    if (iter->block.stored.cap + iter->block.raw.cap > 4 * KEPT_MAX &&
+        iter->block.at.size < KEPT_MAX) {
+        free_buffers(&iter->block);
+    }
     return read_block(iter->sst, &iter->block, place);
 }
 
@@ -401,6 +413,7 @@ static struct rf_result step_back(struct rf_sst_iter *iter)
 /* Loads the row under the iterator, from the next block when this one is used up. */
 static struct rf_result settle(struct rf_sst_iter *iter)
 {
+    iter->is_unloaded = false;
     if (iter->at_row == iter->block.rows.n) {
         uint64_t         place = 0;
         struct rf_result located = locate_next(iter, &place);
@@ -431,7 +444,8 @@ struct rf_result rf_sst_seek_on(struct rf_sst_iter *iter, uint64_t token, struct
         iter->end = true;
         return rf_result(RF_OK);
     }
-    bool is_here = iter->at_block < sst->info.n_blocks && token < iter->block.at.last_token;
+    bool is_here = iter->at_block < sst->info.n_blocks && token < iter->block.at.last_token &&
+                   !iter->is_unloaded;
     if (!is_here) {
         iter->block.ahead = iter->block.ahead == 0 ? 0 : AHEAD_STEP;
         struct rf_result loaded = load_place(sst, &iter->block, token, key);
@@ -449,6 +463,30 @@ struct rf_result rf_sst_seek(const struct rf_sst *sst, uint64_t token, struct rf
     *ret_iter =
         (struct rf_sst_iter){.sst = sst, .block.cached_only = cached_only, .at_block = UINT64_MAX};
     return rf_sst_seek_on(ret_iter, token, key);
+}
+
+struct rf_result rf_sst_seek_offset(const struct rf_sst *sst, uint64_t offset,
+                                    struct rf_sst_iter *ret_iter)
+{
+    const struct rf_sst_index *index = NULL;
+    uint32_t                   section = 0, slot = 0;
+    *ret_iter = (struct rf_sst_iter){.sst = sst};
+    if (sst->old_indexes != NULL) { /* their sections have no offsets */
+        section = (uint32_t)(offset / (sst->info.file_size / sst->n_sections + 1));
+    }
+    while (sst->old_indexes == NULL && section + 1 < sst->n_sections &&
+           sst->sections[section].index_offset <= offset) {
+        section++;
+    }
+    RF_TRY(rf_sst_load_index(sst, section, &ret_iter->block, &index));
+    while (slot + 1 < rf_sst_section_blocks(sst, section) &&
+           index->fences[slot + 1].offset <= offset) {
+        slot++;
+    }
+    ret_iter->block.at = rf_sst_extent_of(sst, section, index, slot);
+    ret_iter->at_block = ret_iter->block.at.number;
+    RF_TRY(read_block(sst, &ret_iter->block, 0));
+    return settle(ret_iter);
 }
 
 struct rf_result rf_sst_seek_group(const struct rf_sst *sst, const struct rf_sst_walk *walk,
@@ -493,8 +531,34 @@ struct rf_result rf_sst_next_block(struct rf_sst_iter *iter)
     return iter->block.reverse ? step_back(iter) : settle(iter);
 }
 
+void rf_sst_iter_unload(struct rf_sst_iter *iter)
+{
+    rf_assert(!iter->end && iter->block.cache == NULL && !iter->block.reverse);
+    if (iter->is_unloaded || iter->block.rows.n != 1) {
+        return;
+    }
+    rf_buf_clear(&iter->key);
+    rf_buf_append_slice(&iter->key, iter->row.key);
+    if (!iter->key.failed) {
+        iter->row.key = rf_buf_slice(&iter->key);
+        iter->row.value.data = NULL;
+        iter->is_unloaded = true;
+        free_buffers(&iter->block);
+    }
+}
+
+struct rf_result rf_sst_iter_reload(struct rf_sst_iter *iter)
+{
+    if (!iter->is_unloaded) {
+        return rf_result(RF_OK);
+    }
+    RF_TRY(read_block(iter->sst, &iter->block, 0));
+    return settle(iter);
+}
+
 void rf_sst_iter_fini(struct rf_sst_iter *iter)
 {
+    rf_buf_fini(&iter->key);
     rf_sst_block_fini(&iter->block);
     iter->end = true;
 }

@@ -37,6 +37,8 @@ size_t   rf_sst_memory(const struct rf_sst *sst); /* bytes that it holds while i
 uint64_t rf_sst_index_bytes(const struct rf_sst *sst);
 /* Lets the cache close the file's descriptor between reads. The file must keep its name until rf_sst_close. */
 void rf_sst_share_descriptor(struct rf_sst *sst, struct rf_open_files *cache);
+/* Estimates the raw size of the largest data block, from the largest section and the file's compression ratio. */
+uint64_t rf_sst_largest_block(const struct rf_sst *sst);
 /* The first tokens of some data blocks, at least one, spread evenly over the file. */
 const uint64_t *rf_sst_samples(const struct rf_sst *sst, uint32_t *ret_n);
 /* NULL: the file does not list its largest groups. */
@@ -175,6 +177,8 @@ struct rf_sst_iter {
     uint64_t             token; /* of the row under the iterator, valid unless at the end */
     struct rf_row        row;   /* borrows the block */
     bool                 end;
+    bool                 is_unloaded; /* `row` lacks the bytes of its value (rf_sst_iter_unload) */
+    struct rf_buf        key;         /* of such a row */
     uint64_t
         above; /* a walk may leave out versions up to this one; set by the caller after a seek */
 };
@@ -184,6 +188,9 @@ struct rf_sst_iter {
 RF_CHECKED struct rf_result rf_sst_seek(const struct rf_sst *sst, uint64_t token,
                                         struct rf_slice key, bool cached_only,
                                         struct rf_sst_iter *ret_iter);
+/* At the first row of the data block with this byte of the file, or of the last one before it. As rf_sst_seek. */
+RF_CHECKED struct rf_result rf_sst_seek_offset(const struct rf_sst *sst, uint64_t offset,
+                                               struct rf_sst_iter *ret_iter);
 /* A walk through the rows of one token. */
 struct rf_sst_walk {
     uint64_t token;
@@ -204,6 +211,11 @@ RF_CHECKED struct rf_result rf_sst_next(struct rf_sst_iter *iter);
 /* Moves to the first row of the next block, also after a failure, which skips what failed. Begins with the
  * first block when only iter->sst is set and at_block is UINT64_MAX. Results as of rf_sst_next. */
 RF_CHECKED struct rf_result rf_sst_next_block(struct rf_sst_iter *iter);
+/* Frees the iterator's block if the row is its only one. The row then has all but the bytes of its value, until `reload`. Not for
+ * walks with a cache, or in reverse. */
+void rf_sst_iter_unload(struct rf_sst_iter *iter);
+/* Reads that block again, if it was freed. Results as of rf_sst_next. */
+RF_CHECKED struct rf_result rf_sst_iter_reload(struct rf_sst_iter *iter);
 void                        rf_sst_iter_fini(struct rf_sst_iter *iter);
 
 #endif

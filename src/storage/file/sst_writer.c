@@ -21,6 +21,9 @@
 #define SECTION_MAX (1u << 20) /* and always after so many: they are lost with its index */
 #define TRIES 8u       /* after so many incompressible blocks, only one in so many is tried */
 #define RARE_TRIES 64u /* a longer run of them, after which even fewer are tried */
+/* The footer, and the headers and entries that one more row can add if it begins a block and a section. */
+#define END_BYTES 768u
+#define LARGEST_BYTES 640u       /* the list of the largest groups */
 #define WRITE_SIZE (256u * 1024) /* bytes per call; the disk begins to write them at once */
 
 struct rf_sst_writer {
@@ -389,6 +392,17 @@ struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
 uint64_t rf_sst_writer_bytes(const struct rf_sst_writer *writer)
 {
     return offset_of_next(writer) + rf_sst_rows_size(&writer->rows);
+}
+
+uint64_t rf_sst_writer_bytes_with(const struct rf_sst_writer *writer, const struct rf_row *row)
+{
+    uint64_t block = rf_sst_rows_directory_max(&writer->rows) + writer->rows.body.size;
+    uint64_t section = writer->index.size + writer->block_keys.size +
+                       (writer->hashes.size / 8 + 2) * writer->options.bloom_bits_per_key / 8;
+    uint64_t top = writer->sections.size + writer->section_keys.size + 8 * writer->n_samples;
+    bool has_groups = writer->options.grouped || writer->largest.n != 0 || writer->group.rows != 0;
+    return offset_of_next(writer) + block + section + top + row->key.size + row->value.size +
+           END_BYTES + (has_groups ? 2 * row->key.size + LARGEST_BYTES : 0);
 }
 
 static struct rf_result put_top_index(struct rf_sst_writer *writer)

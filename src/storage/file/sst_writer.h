@@ -31,6 +31,8 @@ RF_CHECKED struct rf_result rf_sst_writer_new(struct rf_fs fs, const char *path,
 RF_CHECKED struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
                                               const struct rf_row *row);
 uint64_t                    rf_sst_writer_bytes(const struct rf_sst_writer *writer); /* so far */
+/* An upper bound of the size of the file, if this row were its last one. */
+uint64_t rf_sst_writer_bytes_with(const struct rf_sst_writer *writer, const struct rf_row *row);
 /* Writes the rest, the top index and the footer, and syncs the file (not its name). At least one row. */
 RF_CHECKED struct rf_result rf_sst_writer_finish(struct rf_sst_writer *writer,
                                                  struct rf_sst_info   *ret_info);

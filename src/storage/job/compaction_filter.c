@@ -12,9 +12,19 @@ static bool is_young(const struct rf_jobs *jobs, const struct rf_memtable *memta
     return memtable == NULL || rf_memtable_first_seq(memtable) >= jobs->tables->hints_seq;
 }
 
+static bool is_among(const struct rf_data_file *file, struct rf_data_file *const *files, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (files[i] == file) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool rf_compaction_filter_init(struct rf_compaction_filter *filter, const struct rf_jobs *jobs,
-                               const struct rf_part *part, struct rf_data_file *const *files,
-                               bool with_frozen)
+                               const struct rf_part *part, struct rf_data_file *const *inputs,
+                               uint32_t n_inputs, bool with_frozen)
 {
     *filter = (struct rf_compaction_filter){
         .policy = part->table->policy,
@@ -22,8 +32,8 @@ bool rf_compaction_filter_init(struct rf_compaction_filter *filter, const struct
         .wall_ms = jobs->place->confirmed_ms,
         .memory_min_hlc = rf_part_memory_min_hlc(part, with_frozen),
         .keeps_all = part->losses.all,
-        .files = files,
-        .kept = {1, 0}}; /* none */
+        .covered = {1, 0}, /* none */
+        .kept = {1, 0}};   /* none */
     /* A restart must not replay a value from the log without the tombstone that this job leaves out. So the segments of earlier
      * runs must be gone, and everything logged in this run must be durable. */
     filter->drops_dead = part->table->traits->drops_dead && atomic_load(&jobs->old_log->gone) &&
@@ -32,10 +42,18 @@ bool rf_compaction_filter_init(struct rf_compaction_filter *filter, const struct
                            (!with_frozen || is_young(jobs, part->frozen));
     filter->lost = RF_NEW_ARRAY(struct rf_damage, part->losses.n_damages + 1);
     filter->blooms = RF_NEW_ARRAY(struct rf_sst_block, part->n_files + 1);
-    if (filter->lost == NULL || filter->blooms == NULL) {
+    filter->files = RF_NEW_ARRAY(struct rf_data_file *, part->n_files + 1);
+    filter->covering = RF_NEW_ARRAY(uint32_t, part->n_files + 1);
+    if (filter->lost == NULL || filter->blooms == NULL || filter->files == NULL ||
+        filter->covering == NULL) {
         return false;
     }
-    filter->n_files = part->n_files;
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        if (!is_among(part->files[i], inputs, n_inputs)) {
+            part->files[i]->refs++;
+            filter->files[filter->n_files++] = part->files[i];
+        }
+    }
     for (; filter->n_lost < part->losses.n_damages; filter->n_lost++) {
         filter->lost[filter->n_lost] = part->losses.damages[filter->n_lost];
     }
@@ -46,7 +64,11 @@ void rf_compaction_filter_fini(struct rf_compaction_filter *filter)
 {
     for (uint32_t i = 0; i < filter->n_files; i++) {
         rf_sst_block_fini(&filter->blooms[i]);
+        rf_data_file_drop(filter->files[i]);
     }
+    rf_mem_free((void *)filter->files);
+    rf_sst_block_fini(&filter->block);
+    rf_mem_free(filter->covering);
     rf_mem_free(filter->blooms);
     rf_mem_free(filter->lost);
     rf_marks_free(filter->marks);
@@ -65,36 +87,65 @@ void rf_compaction_filter_count(const struct rf_compaction_filter *filter, struc
     }
 }
 
-static bool is_input(const struct rf_compaction_filter *self, const struct rf_data_file *file)
+/* Rows come in token order, and few of a large part's files cover a token. So the list of those is kept while it is valid. */
+static void list_covering(struct rf_compaction_filter *self, uint64_t token)
 {
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        if (self->inputs[i] == file) {
-            return true;
+    self->n_covering = 0;
+    self->covered = (struct rf_span){token, UINT64_MAX};
+    for (uint32_t i = 0; i < self->n_files; i++) {
+        const struct rf_sst_info *info = rf_sst_info(self->files[i]->sst);
+        uint64_t last = info->first_token > token ? info->first_token - 1 : info->last_token;
+        if (info->first_token <= token && info->last_token >= token) {
+            self->covering[self->n_covering++] = i;
         }
+        self->covered.last = last >= token && last < self->covered.last ? last : self->covered.last;
     }
-    return false;
 }
 
-/* May the instance, or a file that is not among the inputs, hold an older version of the row? @param immortal only files with
- * values that never expire count. */
-static bool has_older(const struct rf_compaction_filter *self, uint64_t token,
-                      const struct rf_row *row, bool immortal)
+static bool fits_instance(const struct rf_compaction_filter *self, const struct rf_row *row)
 {
-    if (self->instance != NULL && rf_instance_fits(self->instance, row->key)) {
+    return row->key.size <= self->instance_key_max;
+}
+
+struct rf_result rf_compaction_filter_find(struct rf_compaction_filter *filter, uint32_t file,
+                                           uint64_t token, const struct rf_row *row,
+                                           struct rf_row *ret_other)
+{
+    const struct rf_sst *sst = filter->files[file]->sst;
+    if (rf_sst_max_hlc(sst) < row->version.hlc ||
+        rf_sst_probe(sst, &filter->blooms[file], token, row->key,
+                     rf_sst_key_hash(token, row->key)) == RF_SST_ABSENT) {
+        return rf_result(RF_NOT_FOUND);
+    }
+    return rf_sst_get(sst, &filter->block, token, row->key, ret_other);
+}
+
+/* May the instance, or a file that stays, hold an older version of the row? @param immortal only files with
+ * values that never expire count. */
+static bool has_older(struct rf_compaction_filter *self, uint64_t token, const struct rf_row *row,
+                      bool immortal)
+{
+    if (fits_instance(self, row)) {
         return true;
     }
-    for (uint32_t i = 0; i < self->n_files; i++) {
+    if (token < self->covered.first || token > self->covered.last) {
+        list_covering(self, token);
+    }
+    for (uint32_t c = 0; c < self->n_covering; c++) {
+        uint32_t                   i = self->covering[c];
         const struct rf_data_file *file = self->files[i];
         const struct rf_sst_info  *info = rf_sst_info(file->sst);
         bool                       counts =
             info->min_hlc <= row->version.hlc && (!immortal || rf_purge_immortal_rows(info) != 0);
-        if (counts && !is_input(self, file) &&
+        if (counts && file != self->sampled &&
             rf_sst_probe(file->sst, &self->blooms[i], token, row->key,
                          rf_sst_key_hash(token, row->key)) != RF_SST_ABSENT) {
             return true;
         }
     }
-    return false;
+    bool is_shared = self->piece != NULL && rf_merge_rows_is_shared(self->piece);
+    self->has_kept_for_piece = self->has_kept_for_piece || is_shared;
+    return is_shared;
 }
 
 static bool is_lost(const struct rf_compaction_filter *self, uint64_t token)
@@ -116,7 +167,7 @@ static bool is_settled(const struct rf_compaction_filter *self, uint64_t token,
            row->version.hlc <= rf_purge_floor(&self->policy, settled);
 }
 
-static bool may_leave_out(const struct rf_compaction_filter *self, uint64_t token,
+static bool may_leave_out(struct rf_compaction_filter *self, uint64_t token,
                           const struct rf_row *row)
 {
     if (self->policy.dropped) {
@@ -159,7 +210,7 @@ static bool leave_out(struct rf_compaction_filter *self, uint64_t token, const s
 
 /* Removes the settled records of seen writes from a row with siblings. The records stay if another file, a memtable or a lost block
  * may hold a replaced value of the key, because that value would return. *row gets version 0 when nothing is left. */
-static struct rf_result forget_seen(const struct rf_compaction_filter *self, uint64_t token,
+static struct rf_result forget_seen(struct rf_compaction_filter *self, uint64_t token,
                                     struct rf_row *row)
 {
     struct rf_span span = {token, token};
@@ -204,7 +255,8 @@ struct rf_result rf_compaction_filter_row(struct rf_compaction_filter *filter, u
         rf_blob_drop(filter->row.blob);
         filter->row.blob = NULL;
     }
-    if (filter->drops_moved && rf_instance_fits(filter->instance, (*row)->key)) {
+    if (filter->drops_moved && fits_instance(filter, *row) &&
+        !(filter->keeps_dead_rows && rf_row_is_valueless(*row))) {
         *row = NULL;
     } else if (((*row)->flags & RF_ROW_SET) != 0) {
         RF_TRY(thin_set(filter, token, row));

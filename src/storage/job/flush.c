@@ -1,4 +1,5 @@
 /* Flush: a part's memtable becomes a file, after which the log may go. */
+#include "storage/job/garbage.h"
 #include "storage/job/job.h"
 
 #define RECOVERY_BLOOM_BITS 10u /* of files flushed during recovery, until a merge rewrites them */
@@ -8,7 +9,7 @@ static void end_flush(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
 {
     struct rf_rewrite *self = &job->as.rewrite;
     rf_assert(jobs->flush.running != 0);
-    rf_assert(job->part->frozen != NULL && self->n_inputs == 0 && self->n_outputs <= 1);
+    rf_assert(job->part->frozen != NULL && self->pick.n == 0);
     jobs->flush.running--;
     if (job->done) {
         rf_space_found_none(jobs->disk, RF_SPACE_FLUSH, result.rc == RF_DISK_RESERVE);
@@ -17,12 +18,13 @@ static void end_flush(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
         rf_rewrite_undo(jobs, job);
     } else {
         rf_rewrite_take_outputs(jobs, job);
+        rf_garbage_note_flush(jobs, job->part, self->rows);
         bool last_old = rf_part_drop_frozen(jobs->tables, job->part, self->flushed.seq != 0);
         rf_jobs_want_trim(jobs, last_old);
         job->part->work.idle_merges = 0;
         jobs->counters.flushes++;
         jobs->counters.flushed_rows += self->rows;
-        jobs->counters.flushed_bytes += self->out_bytes;
+        jobs->counters.flushed_bytes += self->outputs.bytes;
     }
     rf_snapshot_flushed(jobs, job->part, result);
     rf_merge_update_score(jobs, job->part);
@@ -37,8 +39,12 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     if (part->frozen == NULL) {
         rf_part_freeze(part);
     }
-    struct rf_job *job = rf_rewrite_new(jobs, &flush_ops, part, 0, 1);
+    struct rf_job *job = rf_job_new(jobs, &flush_ops, part);
     if (job == NULL) {
+        return NULL;
+    }
+    if (!rf_rewrite_init(job)) {
+        rf_job_cancel(job);
         return NULL;
     }
     if (rf_moved_is_done(part->engine.frozen)) {

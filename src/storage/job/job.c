@@ -17,6 +17,12 @@ void rf_jobs_init(struct rf_jobs *jobs, const struct rf_place *place, struct rf_
 
 void rf_jobs_fini(struct rf_jobs *jobs)
 {
+    for (uint32_t i = 0; i < RF_MERGES_MAX; i++) {
+        if (jobs->merge.written[i] != NULL) { /* the next start deletes its files */
+            rf_job_cancel(jobs->merge.written[i]);
+            jobs->merge.running--;
+        }
+    }
     rf_assert(jobs->flush.running == 0 && jobs->merge.running == 0);
     rf_assert(!jobs->trim.running && !jobs->record.running);
     rf_assert(!jobs->snapshot.linking && !jobs->snapshot.managing);
@@ -52,7 +58,8 @@ void rf_jobs_check(const struct rf_jobs *jobs)
 
 /* ---- One job ------------------------------------------------------------------------------ */
 
-struct rf_job *rf_job_new(struct rf_jobs *jobs, const struct rf_job_ops *ops, struct rf_part *part)
+struct rf_job *rf_job_new_beside(struct rf_jobs *jobs, const struct rf_job_ops *ops,
+                                 struct rf_part *part)
 {
     struct rf_job *job = RF_NEW(struct rf_job);
     rf_assert(ops->step != NULL && ops->end != NULL);
@@ -65,16 +72,27 @@ struct rf_job *rf_job_new(struct rf_jobs *jobs, const struct rf_job_ops *ops, st
         job->wall_ms = jobs->place->wall_ms;
         job->part = part;
     }
+    return job;
+}
+
+void rf_job_hold(struct rf_job *job)
+{
+    rf_assert(!job->part->partition->busy);
+    job->holds = job->part->partition->busy = true;
+}
+
+struct rf_job *rf_job_new(struct rf_jobs *jobs, const struct rf_job_ops *ops, struct rf_part *part)
+{
+    struct rf_job *job = rf_job_new_beside(jobs, ops, part);
     if (job != NULL && part != NULL) {
-        rf_assert(!part->partition->busy);
-        part->partition->busy = true;
+        rf_job_hold(job);
     }
     return job;
 }
 
 void rf_job_cancel(struct rf_job *job)
 {
-    if (job->part != NULL) {
+    if (job->holds) {
         rf_assert(job->part->partition->busy);
         job->part->partition->busy = false;
     }
@@ -99,7 +117,8 @@ bool rf_job_step(struct rf_job *job)
 
 bool rf_job_is_merge(const struct rf_job *job)
 {
-    return job->ops == &rf_sweep_ops || (job->ops == &rf_merge_ops && !job->as.rewrite.drop);
+    return job->ops == &rf_sweep_ops || (job->ops == &rf_merge_ops && !job->as.rewrite.pick.drop &&
+                                         job->as.rewrite.phase != RF_REWRITE_COMMIT);
 }
 
 uint64_t rf_job_bytes(const struct rf_job *job)
@@ -127,8 +146,10 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
 {
     /* By priority: the first kind that has work gets the job. */
     static struct rf_job *(*const kinds[])(struct rf_jobs * jobs) = {
-        rf_record_begin,   rf_retry_begin, rf_instance_record_begin, rf_flush_begin,
-        rf_snapshot_begin, rf_trim_begin,  rf_merge_begin,           rf_scrub_begin,
+        rf_record_begin,       rf_retry_begin, rf_instance_record_begin,
+        rf_merge_commit_begin, rf_flush_begin, rf_snapshot_begin,
+        rf_trim_begin,         rf_merge_begin, rf_garbage_begin,
+        rf_scrub_begin,
     };
     struct rf_job *job = NULL;
     rf_assert(jobs->tables->place == jobs->place);
@@ -137,6 +158,7 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
         return NULL; /* nothing is acknowledged any more, so nothing may change */
     }
     flush_when_full(jobs);
+    rf_jobs_check_log(jobs);
     rf_snapshot_advance(jobs);
     do { /* a snapshot may ask for the copy of an instance without a job of its own */
         rf_engines_advance(jobs);
@@ -149,9 +171,10 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
 
 static void free_partition(struct rf_jobs *jobs, struct rf_job *job)
 {
-    if (job->part != NULL) {
+    if (job->holds) {
         rf_assert(job->part->partition->busy);
         job->part->partition->busy = false;
+        rf_part_copy_resumes(job->part);
         jobs->flush.due = true; /* one may have waited for the partition */
         jobs->merge.due = true;
     }
@@ -164,6 +187,9 @@ struct rf_result rf_jobs_end(struct rf_jobs *jobs, struct rf_job *job)
     /* rf_space_found_none has already reported that flushes find no space. */
     bool reported = (jobs->disk->lacking & RF_SPACE_FLUSH) != 0 && result.rc == RF_DISK_RESERVE;
     rf_assert(job->jobs == jobs);
+    if (rf_ok(result) && rf_merge_keep_written(jobs, job)) {
+        return result;
+    }
     jobs->counters.failed += failed;
     if (failed && !reported) {
         rf_log(RF_LOG_ERROR, "job_failed", "shard=%u kind=%s partition=%u text=\"%s\"", job->shard,

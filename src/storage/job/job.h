@@ -3,12 +3,13 @@
 #define RF_STORAGE_JOB_JOB_H
 
 #include "base/assert.h"
-#include "storage/file/sst_writer.h"
 #include "storage/job/compaction_filter.h"
-#include "storage/part/merge_rows.h"
+#include "storage/job/outputs.h"
+#include "storage/job/pick.h"
 
-#define RF_RECORD_MAX 16u /* damages recorded by one job */
-#define RF_TRIM_MAX 64u   /* files deleted by one job */
+#define RF_RECORD_MAX 16u    /* damages recorded by one job */
+#define RF_TRIM_MAX 64u      /* files deleted by one job */
+#define RF_OUTPUTS_MAX 8192u /* files written by one job */
 
 /* A kind of job. */
 struct rf_job_ops {
@@ -23,34 +24,49 @@ struct rf_job_ops {
 
 /* Flush and merge: rows are written into new files, which take the place of a memtable or of other files. */
 struct rf_rewrite {
-    enum { RF_REWRITE_START, RF_REWRITE_ROWS, RF_REWRITE_COMMIT } phase;
+    /* A merge is WRITTEN while it waits for its partition. */
+    enum { RF_REWRITE_START, RF_REWRITE_ROWS, RF_REWRITE_WRITTEN, RF_REWRITE_COMMIT } phase;
+    struct rf_pick              pick; /* without inputs: a flush */
     struct rf_compaction_filter filter;
-    struct rf_data_file       **inputs; /* none: a flush */
-    uint32_t                    n_inputs;
-    struct rf_data_file       **outputs;
-    uint32_t                    n_outputs, max_outputs;
-    uint32_t                    output_level;
-    uint64_t                    output_max_bytes; /* 0: one file */
-    struct rf_edit instance; /* with filter.drops_moved: the state in which it has those rows */
+    struct rf_outputs           outputs;
+    uint64_t next_token; /* the next piece begins here; 0: this is the last one */
+    uint64_t last_loss;  /* of the partition, when the job began */
+    uint64_t layout;     /* of the table, likewise */
+    struct rf_edit
+        instance; /* of the part, if it has one; with filter.drops_moved: the state in which it has those rows */
     struct rf_log_point
-         flushed; /* the part's records before it are in files once the job has committed */
-    bool drop;    /* the inputs are not needed any more: there is no output */
-    bool major;   /* it is the merge that an operator has asked for */
+         flushed;  /* the part's records before it are in files once the job has committed */
+    bool is_large; /* as in struct rf_pick_limits */
+    bool
+         is_drained; /* the inputs have only rows that the instance does not take, and it has no older ones of their keys */
+    bool drops_former_file; /* it deletes a file of ranges that the node has given up */
     /* Such a merge of dead rows goes on without room for all its inputs, while the disk lasts: nothing else could empty a full one. */
     bool unreserved;
-    bool planned;  /* the table's plugin planned the merge */
-    bool uncached; /* the rows came by a copy: the output does not stay in the page cache */
     /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */
-    bool                  commit_tried;
-    struct rf_merge_rows  merge;
-    struct rf_sst_writer *writer;
-    uint64_t              last_token; /* that it has got */
-    bool                  separates;  /* a table of the node gets separating keys */
-    uint64_t              writing;    /* number of its file */
-    uint64_t              reserved;   /* bytes of the disk */
-    uint64_t              bytes;      /* of rows handled so far */
-    uint64_t              rows, in_bytes, out_bytes;
-    uint64_t              room; /* bytes that the outputs may take */
+    bool                 commit_tried;
+    struct rf_merge_rows merge;
+    uint64_t             reserved;    /* bytes of the disk */
+    uint64_t             memory;      /* bytes claimed from rf_home.merge_memory */
+    uint64_t             bytes;       /* of rows handled so far */
+    uint64_t             rows;        /* written */
+    bool                 has_removed; /* it has left out a row */
+    uint64_t             room;        /* bytes that the outputs may take */
+};
+
+/* Of one file, in samples. */
+struct rf_file_estimate {
+    double dead, expiring;
+};
+
+/* Rows are sampled to estimate the garbage (garbage.h). */
+struct rf_estimate {
+    struct rf_compaction_filter filter; /* with all files of the part */
+    struct rf_file_estimate    *files;
+    uint64_t                    bytes, read_bytes;
+    uint32_t                    n_samples;
+    double                      hidden, dead; /* in samples */
+    uint64_t                    oldest_hlc;   /* of hidden rows */
+    struct rf_buf               live;         /* token and key of each other row */
 };
 
 /* Deletion: files that no manifest names, then segments of the log, oldest first. */
@@ -106,7 +122,7 @@ struct rf_snapshot_job {
 /* What the manifest says of a part's instance is changed. */
 struct rf_instance_job {
     struct rf_instance *instance; /* one reference */
-    struct rf_edit      edits[3];
+    struct rf_edit     *edits;
     uint32_t            n_edits;
     uint64_t            spare_file;
     struct rf_damage    loss; /* id 0: none */
@@ -121,10 +137,12 @@ struct rf_job {
     struct rf_space         *space;
     uint32_t                 shard;
     uint64_t                 wall_ms; /* when it began */
-    struct rf_part          *part;    /* whose partition it holds; NULL: none */
+    struct rf_part          *part;    /* may be NULL */
+    bool                     holds;   /* the part's partition */
     struct rf_engine_job    *engine;  /* NULL: it calls no storage engine (engine_job.h) */
     union {
         struct rf_rewrite      rewrite;
+        struct rf_estimate     estimate;
         struct rf_trim         trim;
         struct rf_record       record;
         struct rf_retry        retry;
@@ -136,12 +154,19 @@ struct rf_job {
 
 /* A new job; with a part it holds the partition, which is free. NULL without memory. */
 struct rf_job *rf_job_new(struct rf_jobs *jobs, const struct rf_job_ops *ops, struct rf_part *part);
+/* A new job that works on the part beside other jobs. NULL without memory. */
+struct rf_job *rf_job_new_beside(struct rf_jobs *jobs, const struct rf_job_ops *ops,
+                                 struct rf_part *part);
+/* From now on the job holds its part's partition, which is free. */
+void rf_job_hold(struct rf_job *job);
 /* Frees a job that has not begun. */
 void rf_job_cancel(struct rf_job *job);
 
 /* ---- One function per kind that begins a job when one is due; NULL: none */
 struct rf_job *rf_flush_begin(struct rf_jobs *jobs);
 struct rf_job *rf_merge_begin(struct rf_jobs *jobs);
+struct rf_job *rf_merge_commit_begin(struct rf_jobs *jobs);
+struct rf_job *rf_garbage_begin(struct rf_jobs *jobs);
 struct rf_job *rf_trim_begin(struct rf_jobs *jobs);
 struct rf_job *rf_record_begin(struct rf_jobs *jobs);
 struct rf_job *rf_retry_begin(struct rf_jobs *jobs);
@@ -159,6 +184,8 @@ bool rf_flush_wanted(const struct rf_part *part);
 
 /* ---- merge.c */
 extern const struct rf_job_ops rf_merge_ops;
+/* If the job is a merge that has written its files, keeps it until it can commit, and returns true. */
+bool rf_merge_keep_written(struct rf_jobs *jobs, struct rf_job *job);
 /* After the part's files have changed: asks the strategy how far it is behind now. */
 void rf_merge_update_score(struct rf_jobs *jobs, struct rf_part *part);
 
@@ -169,23 +196,15 @@ void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uin
 void rf_trim_retire(struct rf_jobs *jobs, struct rf_data_file *file);
 
 /* ---- rewrite.c */
-/* A flush or merge of the part; NULL without memory. */
-struct rf_job   *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
-                                struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs);
+/* Prepares a new flush or merge, whose `pick` is set. False without memory. */
+bool rf_rewrite_init(struct rf_job *job);
+/* The job holds its partition, and so knows what it commits. False without memory. Owner. */
+bool rf_rewrite_prepare_commit(struct rf_job *job);
+/* Does this input go with the job's commit? */
+bool             rf_rewrite_has_passed(const struct rf_rewrite *self, uint32_t input);
 struct rf_result rf_rewrite_step(struct rf_job *job);
 /* The part's instance has got rows of the job's sources, so the job leaves them out. Before the first step. */
 void rf_rewrite_leave_moved(struct rf_job *job, enum rf_moved moved);
-/* Makes a table file of the partition. Of the options, only file, level and uncached are given. */
-RF_CHECKED struct rf_result rf_output_open(const struct rf_job          *job,
-                                           const struct rf_partition    *partition,
-                                           const struct rf_table_policy *policy,
-                                           struct rf_sst_options         options,
-                                           struct rf_sst_writer        **ret_writer);
-/* Finishes that file and opens it for reading. That checks its footer and top index, but not its sections. */
-RF_CHECKED struct rf_result rf_output_close(const struct rf_job       *job,
-                                            const struct rf_partition *partition,
-                                            struct rf_sst_writer      *writer,
-                                            struct rf_data_file      **ret_file);
 /* Notes the block at which a merge of these files has failed. A later one skips a damaged block. After EIO, rf_pick_may_merge leaves
  * the file out for a while, so that the other files can be merged. retry.c ends that wait when it can read the block. Owner. */
 void rf_note_unreadable(struct rf_jobs *jobs, struct rf_part *part,
@@ -196,38 +215,6 @@ void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job);
 /* Takes back what a failed job has made. Owner. */
 void rf_rewrite_undo(struct rf_jobs *jobs, struct rf_job *job);
 void rf_rewrite_fini(struct rf_job *job);
-
-/* ---- pick.c: what to merge */
-#define RF_FILES_MAX 512u /* a strategy sees the newest so many files of a part */
-
-struct rf_pick {
-    uint32_t      inputs[RF_FILES_MAX]; /* indices into the part's files */
-    uint32_t      n;
-    uint32_t      score; /* as rf_pick_score; set also when there is nothing to merge */
-    uint32_t      output_level;
-    uint64_t      output_max_bytes; /* 0: one file */
-    bool          drop;    /* nothing in the inputs is needed any more: there is no output */
-    bool          bad;     /* the only input is a bad file */
-    bool          planned; /* the table's plugin planned the merge */
-    enum rf_moved moved;   /* which rows of the inputs the part's instance has got */
-};
-/* May a job take the file as an input? */
-bool rf_pick_may_merge(const struct rf_data_file *file, const struct rf_place *place);
-/* Chooses the next merge of the part. Files whose rows the instance has got come first, then those without a needed row, then a bad file, which is rewritten alone.
- * It takes all files, up to RF_FILES_MAX, for a major merge, or when one of the node's own tables has too many files or mostly
- * dead rows. Otherwise it takes the plan of the table's strategy, or else one file with many former rows.
- * False: there is nothing to merge.
- * @param free_bytes of the disk, for merges. Only a major merge may need more: it fails, and the operator gets the reason. */
-bool rf_pick(const struct rf_part *part, const struct rf_place *place, uint64_t free_bytes,
-             struct rf_pick *ret_pick);
-/* Picks files whose rows the part's instance has got. False: there are none. */
-bool rf_pick_moved(const struct rf_part *part, const struct rf_place *place,
-                   struct rf_pick *ret_pick);
-/* How far behind the part's merges are, in thousandths, by its strategy. */
-uint32_t rf_pick_score(const struct rf_part *part, const struct rf_place *place,
-                       uint64_t free_bytes);
-/* Can time alone make work in the part: does something in its files expire, or wait to be purged? */
-bool rf_pick_ages(const struct rf_part *part);
 
 /* ---- snapshot_files.c: steps of a part's files, of the manifest, and of a removal */
 struct rf_result rf_snapshot_step_link(struct rf_job *job);
@@ -245,12 +232,5 @@ void rf_snapshot_copy_failed(struct rf_jobs *jobs, const struct rf_part *part,
                              struct rf_result why);
 /* A flush of the part is over. */
 void rf_snapshot_flushed(struct rf_jobs *jobs, struct rf_part *part, struct rf_result result);
-
-/* The disk space that a merge needs for the rows of this file. A weaker compression makes them grow, at most to their raw size. */
-static inline uint64_t rf_merge_room(const struct rf_sst_info *info, enum rf_sst_codec codec)
-{
-    bool grows = info->codec != codec && info->codec != RF_SST_NONE && codec != RF_SST_ZSTD;
-    return grows && info->raw_bytes > info->file_size ? info->raw_bytes : info->file_size;
-}
 
 #endif

@@ -1,7 +1,7 @@
 /* Background jobs of one store: flush, merge, deletion, recording of damages, snapshots.
  *
- * `begin` and `end` run on the owner thread, steps on any one thread. While a job holds a partition no other job
- * touches its files. Thread: owner, unless stated otherwise. */
+ * `begin` and `end` run on the owner thread, steps on any one thread. Only the job that holds a partition changes
+ * its manifest and its lists of files. A merge holds it only to commit. Thread: owner, unless stated otherwise. */
 #ifndef RF_STORAGE_JOB_JOBS_H
 #define RF_STORAGE_JOB_JOBS_H
 
@@ -33,6 +33,8 @@ struct rf_jobs {
         uint32_t running;  /* one; during recovery one per partition */
         bool     waits;    /* for the log: no merge begins meanwhile */
         bool     was_full; /* the memtables were flushed when the disk became full */
+        uint64_t
+            frees_before; /* flushes were requested for all records of the log before this one */
         /* Of the flush that follows the running one: no merge takes it meanwhile. */
         const struct rf_partition *next;
     } flush;
@@ -45,7 +47,16 @@ struct rf_jobs {
         uint64_t ask_at_ms;   /* when to ask all strategies again */
         uint64_t copied_ms;   /* the latest of all parts */
         uint32_t score;       /* highest of all parts; above 1000 writers are slowed down */
+        uint32_t n_large;     /* of those that run */
+        uint64_t
+            unfinished_bytes; /* the lowest of all parts that have an unfinished compaction; 0: none has */
+        struct rf_job
+            *written[RF_MERGES_MAX]; /* they count as running, and wait to commit; or NULL */
     } merge;
+    struct {
+        bool     running;
+        uint64_t at_ms, pause_until_ms;
+    } garbage;
     struct {
         bool                 due, running;
         bool                 old_log;     /* the segments of earlier runs can go */
@@ -139,7 +150,11 @@ bool rf_sweep_cleans_up(const struct rf_part *part);
 /* ---- limits.c: memory and log. The node's limits are shared by its stores. */
 /* After a row went into a memtable of the table: are limits reached? Marks what must be flushed. */
 void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table);
-/* The same for all memtables together. True: a flush is due. */
+/* Asks for the flushes that keep the log within its limit. */
+void rf_jobs_check_log(struct rf_jobs *jobs);
+/* The size of the log's segments: smaller than the configured one if the log or the disk is small. */
+uint64_t rf_jobs_segment_max(const struct rf_jobs *jobs);
+/* As rf_jobs_check_limits, for all memtables together. True: a flush is due. */
 bool rf_jobs_check_total(struct rf_jobs *jobs);
 /* Bytes that the store's memtables may take; UINT64_MAX: no bound. */
 uint64_t rf_jobs_memory_max(const struct rf_jobs *jobs);

@@ -8,6 +8,13 @@
 #define FLUSH_MIN 4096u       /* bytes: smaller tables are not worth a file when memory is short */
 #define LEAST_PART 8u         /* of their budget: memtables keep so much, however short memory is */
 
+/* Thousandths of the log's limit. The memtables that need its oldest segment are flushed from the first on, and writers are slowed
+ * down from the second on. */
+#define LOG_FLUSH 625u
+#define LOG_DELAY 850u
+#define LOG_SEGMENTS 8u         /* a store's log has room for so many segments, */
+#define SEGMENT_MIN (64u << 10) /* unless they would be smaller than this */
+
 static uint64_t share_of(const struct rf_jobs *jobs, uint64_t limit)
 {
     return limit == 0 ? UINT64_MAX : rf_place_share(jobs->place, limit);
@@ -83,11 +90,52 @@ bool rf_jobs_check_total(struct rf_jobs *jobs)
     return jobs->flush.due;
 }
 
-/* Flushes the memtables that hold rows of the oldest segment. */
-static void want_oldest(struct rf_jobs *jobs)
+uint64_t rf_jobs_segment_max(const struct rf_jobs *jobs)
 {
-    bool     old = !atomic_load(&jobs->old_log->gone);
-    uint64_t seq = old ? 0 : rf_wal_oldest_seq(jobs->log->wal);
+    const struct rf_db_config *config = &jobs->place->home->config;
+    uint64_t of_disk = share_of(jobs, atomic_load(&jobs->disk->space->total_bytes) / LOG_SEGMENTS);
+    uint64_t of_log = share_of(jobs, config->wal_max);
+    uint64_t bytes =
+        (of_disk < of_log ? of_disk : of_log) / LOG_SEGMENTS / SEGMENT_MIN * SEGMENT_MIN;
+    bytes = bytes > SEGMENT_MIN ? bytes : SEGMENT_MIN;
+    return bytes < config->segment_max ? bytes : config->segment_max;
+}
+
+/* The size of the log in thousandths of its limit; 0 if no segment could be deleted. On a disk that fills up, the limit is half of the
+ * space that values may still take, so the log shrinks before a write is refused. */
+static uint64_t log_fullness(const struct rf_jobs *jobs)
+{
+    const struct rf_wal   *wal = jobs->log->wal;
+    const struct rf_space *space = jobs->disk->space;
+    uint64_t old = rf_place_share(jobs->place, atomic_load(&jobs->old_log->bytes)), oldest = 0;
+    if (wal == NULL || (old == 0 && !rf_wal_unneeded(wal, UINT64_MAX, 0, &oldest))) {
+        return 0;
+    }
+    uint64_t log = rf_wal_live_bytes(wal) + old;
+    uint64_t limit = share_of(jobs, jobs->place->home->config.wal_max);
+    if (atomic_load(&space->reserve_bytes) != 0) {
+        uint64_t free_bytes = atomic_load(&space->free_bytes),
+                 needed = atomic_load(&space->needed_bytes);
+        uint64_t of_disk =
+            (log + rf_place_share(jobs->place, free_bytes > needed ? free_bytes - needed : 0)) / 2;
+        uint64_t least = LOG_SEGMENTS / 2 * rf_jobs_segment_max(jobs);
+        of_disk = of_disk > least ? of_disk : least;
+        limit = of_disk < limit ? of_disk : limit;
+    }
+    return log * 1000 / limit;
+}
+
+void rf_jobs_check_log(struct rf_jobs *jobs)
+{
+    if (log_fullness(jobs) <= LOG_FLUSH) {
+        return;
+    }
+    uint64_t seq = atomic_load(&jobs->old_log->gone) ? rf_wal_oldest_seq(jobs->log->wal) : 0;
+    if (seq + 1 == jobs->flush.frees_before) {
+        return;
+    }
+    jobs->flush.frees_before = seq + 1;
+    jobs->trim.due = true; /* perhaps no memtable needs the segment */
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         if (part->active != NULL && rf_memtable_first_seq(part->active) <= seq &&
             rf_part_want_flush(part)) {
@@ -98,16 +146,13 @@ static void want_oldest(struct rf_jobs *jobs)
 
 void rf_jobs_check_limits(struct rf_jobs *jobs, struct rf_store_table *table)
 {
-    const struct rf_db_config *config = &jobs->place->home->config;
     if (jobs->flush.due) {
         return; /* flushes that an earlier call asked for can go on */
     }
-    uint64_t log = rf_wal_live_bytes(jobs->log->wal) +
-                   rf_place_share(jobs->place, atomic_load(&jobs->old_log->bytes));
-    if (table->growing_bytes > share_of(jobs, config->memtable_max)) {
+    if (table->growing_bytes > share_of(jobs, jobs->place->home->config.memtable_max)) {
         want_flush(jobs, table);
-    } else if (!rf_jobs_check_total(jobs) && log > share_of(jobs, config->wal_max)) {
-        want_oldest(jobs);
+    } else {
+        (void)rf_jobs_check_total(jobs);
     }
 }
 
@@ -172,7 +217,9 @@ void rf_jobs_request_merge(struct rf_jobs *jobs)
 {
     for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
         part->work.major = part->n_files != 0;
-        jobs->merge.due = jobs->merge.due || part->work.major;
+        part->work.major_pass = RF_PASS_FIRST;
+        part->work.major_run = 0;
+        rf_jobs_files_changed(jobs, part);
         part->engine.sweep = part->instance != NULL ? RF_SWEEP_WANTED : RF_SWEEP_NONE;
     }
     jobs->engines.due = true;
@@ -235,7 +282,13 @@ uint64_t rf_jobs_backlog(const struct rf_jobs *jobs)
     uint64_t limit = share_of(jobs, jobs->place->home->config.memtable_total_max);
     uint64_t memory = limit / 1000 == 0 ? 0 : jobs->tables->memory / (limit / 1000);
     uint64_t files = jobs->merge.off ? 0 : rf_jobs_merge_backlog(jobs);
-    return memory > files ? memory : files;
+    uint64_t fullness = log_fullness(jobs);
+    uint64_t log = fullness <= LOG_FLUSH ? 0
+                   : fullness <= LOG_DELAY
+                       ? (fullness - LOG_FLUSH) * 1000 / (LOG_DELAY - LOG_FLUSH)
+                       : 1000 + (fullness - LOG_DELAY) * DELAY_FULL_OVER / (1000 - LOG_DELAY);
+    uint64_t most = memory > files ? memory : files;
+    return log > most ? log : most;
 }
 
 uint64_t rf_jobs_delay_us(const struct rf_jobs *jobs)

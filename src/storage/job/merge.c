@@ -1,19 +1,28 @@
-/* Merge: several files become one, or a few. Files without a needed row are deleted unread. This file begins and ends
+/* Merge: several runs become one, or a few. Files without a needed row are deleted unread. This file begins and ends
  * the job; pick.c chooses the files, and rewrite.c does the work. */
+#include "base/mem.h"
 #include "plugins/call/guard.h"
+#include "storage/job/garbage.h"
 #include "storage/job/job.h"
 #include "storage/part/former.h"
 #include "storage/part/find.h"
 
-#define OUTPUTS_MAX 4096u     /* files that one merge is split into */
-#define SMALL_FILE (1u << 20) /* bytes; a part with RF_FILES_MAX files gets no more smaller ones */
-#define AGES_MS 5000u         /* how often files are looked at for what has expired */
-#define LEVELS 16u            /* more than strategies have */
-#define COPY_BYTES 65536u     /* so many bytes of a partner at once are part of a large copy */
-#define COPY_SCORE 700u       /* from this score on merges wait for no copy */
-#define COPIED_MS 600000u     /* so long after a large copy, merges mostly have its rows */
-#define COPIED_SCORE 950u     /* up to this score the files of a copy count less in the backlog */
-#define ASK_MS 60000u         /* how often a strategy is asked about files that have not changed */
+#define LARGE_BYTES                                                                                \
+    (64u                                                                                           \
+     << 20) /* of inputs, or storage.file_max if that is less: a store runs one such merge at a time */
+#define NESTED_SHARE                                                                               \
+    4u /* while a compaction is unfinished, a large one begins only if it has at most this share of its inputs */
+#define ROW_COPIES                                                                                 \
+    4u /* a merge holds a row so often: as stored and as raw bytes, in an input and in the output */
+#define MEMORY_FREE (8u << 20) /* bytes for rows that a merge may take without a claim */
+#define MEMORY_RETRY_MS 100u
+#define AGES_MS 5000u     /* how often files are looked at for what has expired */
+#define LEVELS 16u        /* more than strategies have */
+#define COPY_BYTES 65536u /* so many bytes of a partner at once are part of a large copy */
+#define COPY_SCORE 700u   /* from this score on merges wait for no copy */
+#define COPIED_MS 600000u /* so long after a large copy, merges mostly have its rows */
+#define COPIED_SCORE 950u /* up to this score the files of a copy count less in the backlog */
+#define ASK_MS 60000u     /* how often a strategy is asked about files that have not changed */
 
 static void set_score(struct rf_jobs *jobs, struct rf_part *part, uint32_t score)
 {
@@ -50,64 +59,122 @@ void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part)
 
 /* ---- End ---------------------------------------------------------------------------------- */
 
-static void drop_inputs(struct rf_jobs *jobs, struct rf_job *job)
+/* Returns the bytes of the inputs that have gone. */
+static uint64_t drop_inputs(struct rf_jobs *jobs, struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        if (self->drop && rf_former_whole(job->part, self->inputs[i])) {
-            jobs->counters.former_rows += rf_sst_info(self->inputs[i]->sst)->rows;
+    uint64_t           bytes = 0;
+    for (uint32_t i = 0; i < self->pick.n; i++) {
+        struct rf_data_file *file = self->pick.inputs[i];
+        file->busy = false;
+        if (!rf_rewrite_has_passed(self, i)) {
+            continue;
+        }
+        if (self->pick.drop && rf_former_whole(job->part, file)) {
+            jobs->counters.former_rows += rf_sst_info(file->sst)->rows;
             job->part->former.purged_ms = jobs->place->wall_ms;
         }
-        rf_part_remove(job->part, self->inputs[i]);
-        rf_losses_forget_file(&job->part->losses, self->inputs[i]->number);
+        bytes += rf_sst_info(file->sst)->file_size;
+        rf_part_remove(job->part, file);
+        rf_losses_forget_file(&job->part->losses, file->number);
+        rf_trim_retire(jobs, file);
     }
-    rf_merge_rows_fini(&self->merge); /* it reads the inputs */
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        rf_trim_retire(jobs, self->inputs[i]);
-    }
+    return bytes;
 }
 
-/* Counts merges in a row that removed no row, and blames the plugin if there are too many. A correct strategy needs at most
- * one such merge for each file and level. */
+/* Counts compactions in a row that removed no row, and blames the plugin if there are too many. A correct strategy needs at most
+ * one such compaction for each run and level. */
 static void count_idle_merges(struct rf_part *part, const struct rf_rewrite *self)
 {
     struct rf_plugin_use *strategy = part->table->policy.compaction;
-    uint64_t              rows = 0;
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        rows += rf_sst_info(self->inputs[i]->sst)->rows;
+    bool                  counts =
+        self->pick.planned || part->table->traits->own; /* own: for is_mostly_dead in pick.c */
+    bool idle = !self->pick.drop && !self->has_removed;
+    if (idle && self->pick.output.token != 0) {
+        return; /* its first piece has counted */
     }
-    rf_assert(self->drop || self->rows <= rows);
-    bool counts = self->planned || part->table->traits->own; /* own: for is_mostly_dead in pick.c */
-    bool idle = counts && !self->drop && self->rows == rows;
-    part->work.idle_merges = idle ? part->work.idle_merges + 1 : 0;
-    if (strategy != NULL && part->work.idle_merges > LEVELS * (part->n_files + 1)) {
+    part->work.idle_merges = counts && idle ? part->work.idle_merges + 1 : 0;
+    if (strategy != NULL && part->work.idle_merges > LEVELS * (part->work.n_runs + 1)) {
         part->work.idle_merges = 0;
         rf_guard_blame(strategy, RF_OP_PICK, "it merges again and again, and no row changes");
+    }
+}
+
+static void wake_postponed(struct rf_jobs *jobs)
+{
+    for (struct rf_part *part = NULL; (part = rf_tables_next(jobs->tables, part)) != NULL;) {
+        if (part->work.postponed) {
+            rf_jobs_files_changed(jobs, part);
+        }
+    }
+}
+
+static void set_unfinished(struct rf_jobs *jobs, struct rf_part *part, uint64_t bytes)
+{
+    uint64_t before = jobs->merge.unfinished_bytes, least = 0;
+    if (bytes == part->work.unfinished_bytes) {
+        return;
+    }
+    part->work.unfinished_bytes = bytes;
+    for (const struct rf_part *other = NULL;
+         (other = rf_tables_next(jobs->tables, other)) != NULL;) {
+        uint64_t left = other->work.unfinished_bytes;
+        least = left != 0 && (least == 0 || left < least) ? left : least;
+    }
+    jobs->merge.unfinished_bytes = least;
+    if (before != 0 && (least == 0 || least > before)) {
+        wake_postponed(jobs);
+    }
+}
+
+/* A merge that was given up is repeated. A failure ends the major compaction, and the operator gets the reason. */
+static void advance_major(struct rf_part_work *work, const struct rf_rewrite *self,
+                          struct rf_result result)
+{
+    if (!rf_ok(result)) {
+        work->major = work->major && result.rc == RF_CONFLICT;
+        return;
+    }
+    if (self->filter.has_kept_for_piece && work->major_pass == RF_PASS_FIRST) {
+        work->major_pass = RF_PASS_INCOMPLETE;
+    }
+    work->major_run = self->outputs.run;
+    if (self->next_token == 0) {
+        work->major = work->major && work->major_pass == RF_PASS_INCOMPLETE;
+        work->major_pass = RF_PASS_SECOND;
     }
 }
 
 static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    rf_assert(jobs->merge.running != 0 && self->n_inputs != 0);
+    rf_assert(jobs->merge.running != 0 && self->pick.n != 0);
     jobs->merge.running--;
     if (self->filter.drops_former) {
         rf_former_end(job->part);
     }
-    if (self->major && result.rc != RF_CONFLICT) {
-        /* A merge that was given up is repeated; a failure is reported. */
-        job->part->work.major = false;
+    if (self->pick.major) {
+        advance_major(&job->part->work, self, result);
     }
     if (!rf_ok(result)) {
         rf_rewrite_undo(jobs, job);
     } else {
         count_idle_merges(job->part, self);
-        drop_inputs(jobs, job);
+        uint64_t gone = drop_inputs(jobs, job), written = self->outputs.bytes;
         rf_rewrite_take_outputs(jobs, job);
-        jobs->counters.dropped_files += self->drop ? self->n_inputs : 0;
-        jobs->counters.merges += !self->drop;
-        jobs->counters.merged_in_bytes += self->in_bytes;
-        jobs->counters.merged_out_bytes += self->out_bytes;
+        rf_garbage_note_merge(jobs, job->part, gone > written ? gone - written : 0,
+                              self->pick.reclaims);
+        if (self->next_token != 0 || self->pick.output.token != 0) { /* until the next look */
+            set_unfinished(jobs, job->part, self->pick.bytes - gone);
+        }
+        jobs->counters.dropped_files += self->pick.drop ? self->pick.n : 0;
+        jobs->counters.merges += !self->pick.drop && self->next_token == 0;
+        jobs->counters.merged_in_bytes += self->pick.drop ? 0 : gone;
+        jobs->counters.merged_out_bytes += written;
+    }
+    if (self->is_large) {
+        jobs->merge.n_large--;
+        wake_postponed(jobs);
     }
     rf_merge_update_score(jobs, job->part);
 }
@@ -115,78 +182,177 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
 const struct rf_job_ops rf_merge_ops = {
     .name = "compaction", .step = rf_rewrite_step, .end = end_merge, .fini = rf_rewrite_fini};
 
-/* ---- Begin -------------------------------------------------------------------------------- */
+/* ---- Commit ------------------------------------------------------------------------------- */
 
-/* Files that the merge may be split into. Each file costs memory and a name: a strategy must not split without end. */
-static uint32_t max_outputs_of(const struct rf_part *part, const struct rf_pick *pick)
+bool rf_merge_keep_written(struct rf_jobs *jobs, struct rf_job *job)
 {
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < pick->n; i++) {
-        rf_assert(pick->inputs[i] < part->n_files);
-        bytes += rf_sst_info(part->files[pick->inputs[i]]->sst)->file_size;
+    uint32_t at = 0;
+    if (job->ops != &rf_merge_ops || job->as.rewrite.phase != RF_REWRITE_WRITTEN) {
+        return false;
     }
-    rf_assert(bytes != 0);
-    uint64_t n = pick->output_max_bytes == 0 ? 1 : bytes / pick->output_max_bytes + 2;
-    uint64_t room = part->n_files < RF_FILES_MAX ? RF_FILES_MAX - part->n_files : 1;
-    uint64_t large = bytes / SMALL_FILE + 1;
-    uint64_t most = room > large ? room : large;
-    most = most < OUTPUTS_MAX ? most : OUTPUTS_MAX;
-    return (uint32_t)(n < most ? n : most);
+    while (jobs->merge.written[at] != NULL) {
+        at++;
+        rf_assert(at < RF_MERGES_MAX);
+    }
+    jobs->merge.written[at] = job;
+    return true;
 }
+
+/* A snapshot needs the list of files to stay as it is. */
+static bool may_commit(const struct rf_part *part)
+{
+    return !part->partition->busy &&
+           (part->work.hold == RF_HOLD_NONE || part->work.hold == RF_HOLD_COPY);
+}
+
+/* Has a loss or another commit made the job's decisions unsafe while it wrote? A new loss needs the dead rows that it has left out. */
+static bool is_outdated(const struct rf_job *job)
+{
+    const struct rf_rewrite *self = &job->as.rewrite;
+    uint64_t instance = job->part->instance == NULL ? 0 : job->part->instance->number;
+    return job->part->partition->last_loss != self->last_loss ||
+           ((self->filter.drops_moved || self->is_drained) && instance != self->instance.file) ||
+           job->part->losses.all != self->filter.keeps_all ||
+           (self->pick.output.token != 0 &&
+            self->pick.inputs[0]->resume.token != self->pick.output.token);
+}
+
+struct rf_job *rf_merge_commit_begin(struct rf_jobs *jobs)
+{
+    for (uint32_t i = 0; i < RF_MERGES_MAX; i++) {
+        struct rf_job *job = jobs->merge.written[i];
+        if (job == NULL || !may_commit(job->part)) {
+            continue;
+        }
+        jobs->merge.written[i] = NULL;
+        job->done = false;
+        job->as.rewrite.phase = RF_REWRITE_COMMIT;
+        rf_job_hold(job);
+        if (!is_outdated(job) && rf_rewrite_prepare_commit(job)) {
+            return job;
+        }
+        (void)rf_jobs_end(jobs, job).rc; /* it is given up */
+    }
+    return NULL;
+}
+
+/* ---- Begin -------------------------------------------------------------------------------- */
 
 static bool was_copied(const struct rf_jobs *jobs, const struct rf_part *part, uint64_t within_ms)
 {
     return part->work.copied_ms != 0 && jobs->place->mono_ms - part->work.copied_ms < within_ms;
 }
 
+static struct rf_pick_limits limits_of(const struct rf_jobs *jobs)
+{
+    uint64_t file_max = jobs->place->home->config.file_max;
+    uint64_t small = file_max != 0 && file_max < LARGE_BYTES ? file_max : LARGE_BYTES;
+    uint64_t nested = jobs->merge.unfinished_bytes == 0
+                          ? UINT64_MAX
+                          : jobs->merge.unfinished_bytes / NESTED_SHARE;
+    return (struct rf_pick_limits){.free_bytes = rf_space_for_merges(jobs->disk->space),
+                                   .small_bytes = small,
+                                   .new_bytes =
+                                       jobs->merge.n_large != 0 || nested < small ? small : nested,
+                                   .large_runs = jobs->merge.n_large != 0,
+                                   .only_major = jobs->merge.off};
+}
+
+/* Merges of large rows share a budget of the node, as large as that of its memtables. One of them can always run. */
+static bool claim_memory(struct rf_job *job)
+{
+    struct rf_rewrite *self = &job->as.rewrite;
+    uint64_t           budget = job->home->config.memtable_total_max, needed = 0;
+    for (uint32_t i = 0; i < self->pick.n && !self->pick.drop; i++) {
+        uint64_t bytes = ROW_COPIES * rf_sst_largest_block(self->pick.inputs[i]->sst);
+        needed = bytes > needed ? bytes : needed;
+    }
+    self->memory = budget != 0 && needed > MEMORY_FREE ? needed : 0;
+    uint64_t claimed = atomic_fetch_add(job->home->merge_memory, self->memory);
+    return self->memory == 0 || claimed == 0 || claimed + needed <= budget;
+}
+
+/* Takes over the pick's inputs. NULL without memory. */
+static struct rf_job *new_merge(struct rf_jobs *jobs, struct rf_part *part,
+                                const struct rf_pick *pick)
+{
+    struct rf_job *job = rf_job_new_beside(jobs, &rf_merge_ops, part);
+    if (job == NULL) {
+        rf_mem_free((void *)pick->inputs);
+        return NULL;
+    }
+    job->as.rewrite.pick = *pick;
+    if (pick->drop || pick->moved == RF_MOVED_ALL) { /* there is nothing to write */
+        rf_job_hold(job);
+    }
+    bool has_memory = claim_memory(job);
+    if (!has_memory) {
+        jobs->merge.retry_at_ms = jobs->place->mono_ms + MEMORY_RETRY_MS;
+    }
+    if (!has_memory || !rf_rewrite_init(job)) {
+        rf_job_cancel(job);
+        return NULL;
+    }
+    return job;
+}
+
+static void take_inputs(struct rf_job *job)
+{
+    struct rf_rewrite *self = &job->as.rewrite;
+    struct rf_part    *part = job->part;
+    bool               former = false;
+    for (uint32_t i = 0; i < self->pick.n; i++) {
+        struct rf_data_file *file = self->pick.inputs[i];
+        rf_assert(!file->busy);
+        file->busy = true;
+        former = former || rf_former_possible(part, file);
+        self->drops_former_file =
+            self->drops_former_file || (self->pick.drop && rf_former_whole(part, file));
+    }
+    /* Without memory for a copy of the marks, only whole files can go. */
+    self->filter.drops_former = rf_former_known(part) &&
+                                (self->pick.drop || self->filter.marks != NULL) &&
+                                (self->pick.drop || former || self->pick.output.layout != 0);
+    if (self->filter.drops_former) {
+        rf_former_begin(part);
+    }
+}
+
 static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
 {
-    struct rf_pick pick;
+    struct rf_pick        pick;
+    struct rf_pick_limits limits = limits_of(jobs);
     rf_assert(jobs->merge.running < RF_MERGES_MAX);
-    part->engine.drained = part->engine.drained && rf_pick_moved(part, jobs->place, &pick);
+    part->engine.drained = part->engine.drained && rf_pick_has_moved(part, jobs->place);
     if (!part->engine.drained && jobs->merge.off && !part->work.major) {
         return NULL;
     }
-    part->work.look = false;
-    bool found = rf_pick(part, jobs->place, rf_space_for_merges(jobs->disk->space), &pick);
-    set_score(jobs, part, pick.score);
-    if (!found) {
-        part->work.major = false;
+    part->work.look = !rf_pick(part, jobs->place, &limits, &pick);
+    if (!part->work.look) {
+        part->work.postponed = pick.postponed;
+        part->work.n_runs = pick.n_runs;
+        part->work.major = part->work.major && (pick.n != 0 || pick.postponed);
+        set_score(jobs, part, pick.score);
+        set_unfinished(jobs, part, pick.unfinished_bytes);
+    }
+    if (pick.n == 0) {
+        rf_mem_free((void *)pick.inputs);
         return NULL;
     }
-    struct rf_job *job =
-        rf_rewrite_new(jobs, &rf_merge_ops, part, pick.n, max_outputs_of(part, &pick));
+    struct rf_job *job = new_merge(jobs, part, &pick);
     if (job == NULL) {
         part->work.look = true;
         return NULL;
     }
     struct rf_rewrite *self = &job->as.rewrite;
-    bool               former = false;
-    /* work.major stays set for a later job after a drop, the merge of a bad file, or a merge that could not take all files. */
-    bool cut = pick.n >= 2 && part->n_files > RF_FILES_MAX;
-    self->major =
-        part->work.major && !pick.drop && !pick.bad && !cut && pick.moved == RF_MOVED_NONE;
-    self->planned = pick.planned;
-    self->drop = pick.drop;
     if (pick.moved != RF_MOVED_NONE) {
         rf_rewrite_leave_moved(job, pick.moved);
     }
-    rf_assert(!self->planned || (!self->major && !self->drop));
-    self->uncached = was_copied(jobs, part, COPIED_MS);
-    self->output_level = pick.output_level;
-    self->output_max_bytes = pick.output_max_bytes;
-    for (uint32_t i = 0; i < pick.n; i++) {
-        self->inputs[i] = part->files[pick.inputs[i]];
-        rf_assert(!self->inputs[i]->busy);
-        self->inputs[i]->busy = true;
-        former = former || rf_former_possible(part, self->inputs[i]);
-    }
-    /* Without memory for a copy of the marks, only whole files can go. */
-    self->filter.drops_former =
-        rf_former_known(part) && (self->drop || (former && self->filter.marks != NULL));
-    if (self->filter.drops_former) {
-        rf_former_begin(part);
-    }
+    rf_assert(!pick.planned || (!pick.major && !pick.drop));
+    self->outputs.uncached = was_copied(jobs, part, COPIED_MS);
+    self->is_large = !self->pick.drop && pick.bytes > limits.small_bytes;
+    take_inputs(job);
+    jobs->merge.n_large += self->is_large;
     jobs->merge.running++;
     return job;
 }
@@ -293,10 +459,10 @@ static bool is_wanted(const struct rf_jobs *jobs, const struct rf_part *part)
 {
     const struct rf_partition *kept = jobs->flush.running == 0 ? NULL : jobs->flush.next;
     const struct rf_part_work *work = &part->work;
-    bool                       wanted = work->major || part->engine.drained ||
-                  (work->look && !jobs->merge.off && !waits_for_copy(jobs, part));
-    return wanted && (work->hold == RF_HOLD_NONE || work->hold == RF_HOLD_COPY) &&
-           !part->partition->busy && part->partition != kept;
+    bool                       wanted =
+        part->engine.drained ||
+        (work->look && (work->major || (!jobs->merge.off && !waits_for_copy(jobs, part))));
+    return wanted && may_commit(part) && part->partition != kept;
 }
 
 /* The part that needs a merge most; the first of equal ones. NULL: none that could begin. */

@@ -1,5 +1,6 @@
 /* Flush and merge: rows go into new files, which the manifest then names in place of the old ones. Steps run on any
- * thread; the partition belongs to the job until its end. A job without inputs is a flush: it reads the part's frozen memtable. */
+ * thread. A job without inputs is a flush: it reads the part's frozen memtable. A merge whose inputs exceed storage.file_max is
+ * one piece of a compaction: it stops after about that many bytes of output, and the manifest records where the next one begins. */
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -8,6 +9,8 @@
 
 #define STEP_BYTES (32u * 1024) /* of rows in one step; a request may wait for its processor */
 #define RETRY_MS 1000u          /* a failed job is tried again after this */
+#define RUN_SHARE                                                                                  \
+    128u /* a plan's output_max_bytes ends no run that has less of its part, so that runs stay below RF_RUNS_MAX */
 
 /* ---- Life --------------------------------------------------------------------------------- */
 
@@ -26,46 +29,100 @@ static struct rf_log_point first_unflushed(const struct rf_jobs *jobs, const str
                                  first < next ? first : next};
 }
 
-struct rf_job *rf_rewrite_new(struct rf_jobs *jobs, const struct rf_job_ops *ops,
-                              struct rf_part *part, uint32_t n_inputs, uint32_t max_outputs)
+/* A file cannot end within a key group, so it ends early enough for the largest group that the inputs are known to have. */
+static uint64_t group_margin(const struct rf_pick *pick, uint64_t file_max)
 {
-    struct rf_job *job = rf_job_new(jobs, ops, part);
-    if (job == NULL) {
-        return NULL;
+    uint64_t margin = 0, of_run = 0;
+    for (uint32_t i = 0; i < pick->n; i++) {
+        const struct rf_largest_groups *largest = rf_sst_largest(pick->inputs[i]->sst);
+        if (i != 0 && !rf_run_continues(pick->inputs[i - 1], pick->inputs[i])) {
+            of_run = 0;
+        }
+        for (uint32_t g = 0; largest != NULL && g < largest->n; g++) {
+            uint64_t bytes = largest->groups[g].bytes + largest->groups[g].rows * RF_ROW_HEADER;
+            margin += bytes > of_run ? bytes - of_run : 0;
+            of_run = bytes > of_run ? bytes : of_run;
+        }
     }
+    return margin < file_max / 2 ? margin : file_max / 2;
+}
+
+static bool init_outputs(struct rf_job *job)
+{
+    struct rf_rewrite    *self = &job->as.rewrite;
+    const struct rf_part *part = job->part;
+    const struct rf_pick *pick = &self->pick;
+    uint64_t              file_max = rf_part_file_max(part, job->home);
+    uint64_t              run_min = rf_part_file_bytes(part) / RUN_SHARE;
+    uint64_t              bytes = pick->n == 0 ? rf_memtable_bytes(part->frozen) : 0;
+    for (uint32_t i = 0; i < pick->n; i++) {
+        bytes += rf_merge_room(rf_sst_info(pick->inputs[i]->sst), self->filter.policy.codec);
+    }
+    bool has_groups = pick->n == 0 && rf_has_groups(&self->filter.policy.groups);
+    self->outputs = (struct rf_outputs){
+        .policy = &self->filter.policy,
+        .file_max = file_max - (has_groups ? file_max / 2 : group_margin(pick, file_max)),
+        .split = pick->output.max_bytes,
+        .run_max = pick->output.max_bytes > run_min ? pick->output.max_bytes : run_min,
+        .run = pick->output.run,
+        .level = pick->output.level};
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        bool is_output = rf_run_id(part->files[i]) == pick->output.run;
+        self->outputs.run_bytes += is_output ? rf_sst_info(part->files[i]->sst)->file_size : 0;
+    }
+    self->filter.piece = pick->in_pieces && bytes > file_max ? &self->merge : NULL;
+    self->room = pick->n == 0 || pick->drop ? 0 : self->filter.piece != NULL ? file_max : bytes;
+    return rf_outputs_init(&self->outputs, job->home, job->part->partition,
+                           self->filter.piece != NULL ? file_max : bytes, RF_OUTPUTS_MAX);
+}
+
+bool rf_rewrite_prepare_commit(struct rf_job *job)
+{
     struct rf_rewrite *self = &job->as.rewrite;
-    self->merge.end = true; /* a drop goes to `commit` without reading a row */
-    self->flushed = first_unflushed(jobs, part, n_inputs != 0);
-    self->n_inputs = n_inputs;
-    self->max_outputs = max_outputs;
-    /* The record of an idempotency key has the token of its item, so those of a busy item or group fill many blocks. */
-    self->separates = part->table->id == RF_TABLE_IDEMPOTENCY;
-    self->inputs = RF_NEW_ARRAY(struct rf_data_file *, n_inputs + 1);
-    self->outputs = RF_NEW_ARRAY(struct rf_data_file *, max_outputs);
-    if (self->inputs == NULL || self->outputs == NULL ||
-        !rf_ok(rf_part_reserve(part, max_outputs)) ||
-        !rf_compaction_filter_init(&self->filter, jobs, part, part->files, n_inputs != 0)) {
-        rf_job_cancel(job);
-        return NULL;
+    rf_assert(job->holds);
+    if (job->part->instance != NULL) {
+        self->instance = rf_instance_edit(job->part->instance);
     }
-    self->filter.inputs = self->inputs;
-    self->filter.n_inputs = n_inputs;
-    self->filter.instance = part->instance;
+    /* An earlier position could undo that of a flush that has committed meanwhile. */
+    self->flushed = first_unflushed(job->jobs, job->part, self->pick.n != 0);
+    return rf_ok(rf_part_reserve(job->part, self->phase == RF_REWRITE_START ? self->outputs.cap
+                                                                            : self->outputs.n));
+}
+
+bool rf_rewrite_init(struct rf_job *job)
+{
+    struct rf_rewrite    *self = &job->as.rewrite;
+    const struct rf_part *part = job->part;
+    self->last_loss = part->partition->last_loss;
+    self->layout = part->table->layout;
+    if (!rf_compaction_filter_init(&self->filter, job->jobs, part, self->pick.inputs, self->pick.n,
+                                   self->pick.n != 0) ||
+        !init_outputs(job) || (job->holds && !rf_rewrite_prepare_commit(job))) {
+        return false;
+    }
+    self->instance.file = part->instance == NULL ? 0 : part->instance->number;
+    self->is_drained = self->pick.n != 0;
+    for (uint32_t i = 0; i < self->pick.n; i++) {
+        self->is_drained = self->is_drained && self->pick.inputs[i]->moved == RF_MOVED_NEVER;
+    }
+    if (part->instance != NULL && !self->is_drained) {
+        self->filter.instance_key_max = part->instance->max_key - RF_ENTRY_KEY_HEAD;
+    }
     /* A restart would replay all rows of a flush without a position, so that flush purges nothing. */
-    if (n_inputs == 0 && self->flushed.seq == 0) {
+    if (self->pick.n == 0 && self->flushed.seq == 0) {
         self->filter.memory_min_hlc = 0;
         self->filter.forgets_seen = false;
     }
-    return job;
+    return true;
 }
 
 void rf_rewrite_leave_moved(struct rf_job *job, enum rf_moved moved)
 {
     struct rf_rewrite *self = &job->as.rewrite;
     rf_assert(rf_moved_is_done(moved) && job->part->instance != NULL);
-    self->drop = moved == RF_MOVED_ALL;
+    self->pick.drop = moved == RF_MOVED_ALL;
     self->filter.drops_moved = true;
-    self->instance = rf_instance_edit(job->part->instance);
+    self->filter.keeps_dead_rows = rf_instance_is_volatile(job->part->instance);
 }
 
 /* Gives back what is reserved beyond `keep` bytes. */
@@ -83,10 +140,10 @@ void rf_rewrite_fini(struct rf_job *job)
     struct rf_rewrite *self = &job->as.rewrite;
     release_space(job, 0);
     rf_merge_rows_fini(&self->merge);
-    rf_sst_writer_free(self->writer);
+    rf_outputs_fini(&self->outputs);
     rf_compaction_filter_fini(&self->filter);
-    rf_mem_free(self->inputs);
-    rf_mem_free(self->outputs);
+    rf_mem_free((void *)self->pick.inputs);
+    atomic_fetch_sub(job->home->merge_memory, self->memory);
 }
 
 /* ---- Start -------------------------------------------------------------------------------- */
@@ -98,11 +155,11 @@ static bool is_known_damage(void *argument, uint32_t input, const struct rf_sst_
     const struct rf_rewrite *self = argument;
     bool                     known = false;
     (void)why; /* a damaged block may also fail with EIO */
-    rf_assert(input < self->n_inputs);
+    rf_assert(input < self->pick.n);
     for (uint32_t i = 0; i < self->filter.n_lost; i++) {
         const struct rf_damage *lost = &self->filter.lost[i];
-        known =
-            known || (lost->recorded && rf_damage_covers(lost, self->inputs[input]->sst, block));
+        known = known ||
+                (lost->recorded && rf_damage_covers(lost, self->pick.inputs[input]->sst, block));
     }
     return known;
 }
@@ -110,29 +167,32 @@ static bool is_known_damage(void *argument, uint32_t input, const struct rf_sst_
 static struct rf_result start(struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    rf_assert(job->part->partition->busy);
-    if (self->drop) {
+    if (self->pick.drop) {
         self->phase = RF_REWRITE_COMMIT;
         return rf_result(RF_OK);
     }
-    RF_TRY(rf_merge_rows_init(&self->merge, self->n_inputs + 1));
+    RF_TRY(rf_merge_rows_init(&self->merge, self->pick.n + 1));
     self->merge.may_skip = is_known_damage;
     self->merge.skip_argument = self;
-    if (self->n_inputs == 0) {
+    if (self->pick.n == 0) {
         rf_merge_rows_add_memtable(&self->merge, job->part->frozen, 0, rf_slice(NULL, 0));
     }
     bool may_shrink = false;
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        const struct rf_sst_info *info = rf_sst_info(self->inputs[i]->sst);
+    for (uint32_t i = 0; i < self->pick.n; i++) {
+        const struct rf_sst      *sst = self->pick.inputs[i]->sst;
+        const struct rf_sst_info *info = rf_sst_info(sst);
         may_shrink = may_shrink || info->tombstones != 0 || info->min_expiry_ms <= job->wall_ms;
-        self->in_bytes += info->file_size;
-        self->room += rf_merge_room(info, self->filter.policy.codec);
-        RF_TRY(rf_merge_rows_add_whole_sst(&self->merge, self->inputs[i]->sst));
+        if (info->first_token >= self->pick.output.token) {
+            rf_merge_rows_add_whole_sst(&self->merge, sst);
+        } else {
+            RF_TRY(rf_merge_rows_add_sst(&self->merge, sst, self->pick.output.token,
+                                         rf_slice(NULL, 0), false));
+        }
     }
     if (self->room != 0) { /* a merge that would find no space does not begin */
         self->reserved = self->room;
         struct rf_result reserved = rf_space_reserve(job->space, self->room);
-        self->unreserved = !rf_ok(reserved) && self->major && may_shrink;
+        self->unreserved = !rf_ok(reserved) && self->pick.major && may_shrink;
         if (!self->unreserved) {
             RF_TRY(reserved);
         }
@@ -145,104 +205,36 @@ static struct rf_result start(struct rf_job *job)
 
 /* ---- Rows --------------------------------------------------------------------------------- */
 
-struct rf_result rf_output_open(const struct rf_job *job, const struct rf_partition *partition,
-                                const struct rf_table_policy *policy, struct rf_sst_options options,
-                                struct rf_sst_writer **ret_writer)
-{
-    char path[RF_MANIFEST_PATH];
-    rf_assert(options.file >> 48 == partition->number);
-    options.table = policy->id;
-    options.partition = partition->number;
-    options.codec = policy->codec;
-    /* Also without groups, where it changes nothing: recovery does not know the policy. */
-    options.separates = options.separates || !rf_table_traits(policy->id)->own;
-    options.grouped = rf_has_groups(&policy->groups);
-    options.bloom_bits_per_key = policy->bloom_bits_per_key;
-    options.bloom_seed = job->home->identity.node ^ options.file;
-    options.token_seed = atomic_load(&job->home->token_seed);
-    rf_manifest_sst_path(&partition->manifest, options.file, path);
-    return rf_sst_writer_new(job->home->config.fs, path, &options, ret_writer);
-}
-
-struct rf_result rf_output_close(const struct rf_job *job, const struct rf_partition *partition,
-                                 struct rf_sst_writer *writer, struct rf_data_file **ret_file)
-{
-    char               path[RF_MANIFEST_PATH];
-    struct rf_sst     *sst = NULL;
-    struct rf_sst_info info;
-    RF_TRY(rf_sst_writer_finish(writer, &info));
-    rf_manifest_sst_path(&partition->manifest, info.file, path);
-    RF_TRY(rf_sst_open(job->home->config.fs, path, info.file, &sst));
-    struct rf_data_file *file = rf_data_file_new(sst);
-    if (file == NULL) {
-        rf_sst_close(sst);
-        return rf_result(RF_NO_MEMORY);
-    }
-    rf_sst_share_descriptor(sst, job->home->open_files);
-    *ret_file = file;
-    return rf_result(RF_OK);
-}
-
-static struct rf_result open_output(struct rf_job *job)
-{
-    struct rf_rewrite *self = &job->as.rewrite;
-    rf_assert(self->writer == NULL);
-    self->writing = job->part->partition->manifest.next_file++;
-    struct rf_sst_options options = {.file = self->writing,
-                                     .level = self->output_level,
-                                     .separates = self->separates,
-                                     .uncached = self->uncached};
-    return rf_output_open(job, job->part->partition, &self->filter.policy, options, &self->writer);
-}
-
-static struct rf_result close_output(struct rf_job *job)
-{
-    struct rf_rewrite *self = &job->as.rewrite;
-    if (self->writer == NULL) {
-        return rf_result(RF_OK);
-    }
-    rf_assert(self->writing != 0);
-    rf_assert(self->n_outputs < self->max_outputs);
-    RF_TRY(
-        rf_output_close(job, job->part->partition, self->writer, &self->outputs[self->n_outputs]));
-    self->out_bytes += rf_sst_info(self->outputs[self->n_outputs++]->sst)->file_size;
-    rf_sst_writer_free(self->writer);
-    self->writer = NULL;
-    self->writing = 0;
-    return rf_result(RF_OK);
-}
-
-/* Writes what the compaction filter leaves of the merge's current row. */
+/* Writes what the compaction filter leaves of the merge's current row, or ends the piece before its token. */
 static struct rf_result write_row(struct rf_job *job)
 {
     struct rf_rewrite   *self = &job->as.rewrite;
+    struct rf_outputs   *outputs = &self->outputs;
     const struct rf_row *row = self->merge.row;
     rf_slow_assert(rf_partition_of(job->home, self->merge.token) == job->part->partition->number);
     RF_TRY(rf_compaction_filter_row(&self->filter, self->merge.token, &row));
+    self->has_removed = self->has_removed || row == NULL ||
+                        (self->merge.only == NULL && rf_merge_rows_is_shared(&self->merge));
     if (row == NULL) {
         return rf_result(RF_OK);
     }
-    /* Strategies see only tokens, and would take files that share one for overlapping. */
-    bool full = self->writer != NULL && self->merge.token != self->last_token &&
-                self->output_max_bytes != 0 && self->n_outputs + 1 < self->max_outputs &&
-                rf_sst_writer_bytes(self->writer) >= self->output_max_bytes;
-    if (full) {
-        RF_TRY(close_output(job));
-    }
-    if (self->writer == NULL) {
-        RF_TRY(open_output(job));
+    if (rf_outputs_is_full(outputs, self->merge.token, row)) {
+        RF_TRY(rf_outputs_finish(outputs));
+        if (self->filter.piece != NULL &&
+            (outputs->split == 0 || outputs->bytes + outputs->split > outputs->file_max / 2)) {
+            self->next_token = self->merge.token;
+            return rf_result(RF_OK);
+        }
     }
     self->rows++;
-    self->last_token = self->merge.token;
-    return rf_sst_writer_add(self->writer, self->merge.token, row);
+    return rf_outputs_add(outputs, self->merge.token, row);
 }
 
 /* Releases the reserved space for the bytes written so far: the file system now counts them as used. */
 static void release_written(struct rf_job *job)
 {
     const struct rf_rewrite *self = &job->as.rewrite;
-    uint64_t                 written =
-        self->out_bytes + (self->writer == NULL ? 0 : rf_sst_writer_bytes(self->writer));
+    uint64_t                 written = rf_outputs_written(&self->outputs);
     release_space(job, self->room > written ? self->room - written : 0);
 }
 
@@ -250,24 +242,56 @@ static struct rf_result write_some(struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
     size_t             bytes = 0;
-    while (!self->merge.end && bytes < STEP_BYTES) {
+    while (!self->merge.end && self->next_token == 0 && bytes < STEP_BYTES) {
         bytes += rf_row_size(self->merge.row);
         RF_TRY(write_row(job));
-        RF_TRY(rf_merge_rows_next(&self->merge));
+        RF_TRY(self->next_token == 0 ? rf_merge_rows_next(&self->merge) : rf_result(RF_OK));
     }
     release_written(job);
     self->bytes += bytes;
-    if (self->unreserved && !self->merge.end && rf_space_is_critical(job->space)) {
-        return rf_result(RF_DISK_RESERVE);
+    if (!self->merge.end && self->next_token == 0) {
+        return rf_result(self->unreserved && rf_space_is_critical(job->space) ? RF_DISK_RESERVE
+                                                                              : RF_OK);
     }
-    if (self->merge.end) {
-        RF_TRY(close_output(job));
-        self->phase = RF_REWRITE_COMMIT;
-    }
+    RF_TRY(rf_outputs_finish(&self->outputs));
+    rf_merge_rows_fini(&self->merge);
+    self->phase = job->holds ? RF_REWRITE_COMMIT : RF_REWRITE_WRITTEN;
+    job->done = !job->holds;
     return rf_result(RF_OK);
 }
 
 /* ---- Commit ------------------------------------------------------------------------------- */
+
+bool rf_rewrite_has_passed(const struct rf_rewrite *self, uint32_t input)
+{
+    return self->next_token == 0 ||
+           rf_sst_info(self->pick.inputs[input]->sst)->last_token < self->next_token;
+}
+
+/* Appends the edits that remove the inputs which the job has passed, and that tell the next piece where to begin. */
+static uint32_t put_inputs(const struct rf_rewrite *self, struct rf_edit *edits, uint32_t n)
+{
+    struct rf_edit resume = {
+        .kind = RF_EDIT_RESUME, .table = self->filter.policy.id, .resume = self->pick.output};
+    /* Another unfinished compaction may have passed the rows that this job drops. If their range returned, streaming would find them
+     * in that compaction's inputs and copy none. So that compaction ends now, and this one ends with the layout. */
+    if (self->filter.former != 0 || self->drops_former_file) {
+        resume.resume.layout = self->layout;
+        edits[n++] = resume;
+    }
+    resume.resume.token = self->next_token;
+    resume.resume.run = self->outputs.run;
+    for (uint32_t i = 0; i < self->pick.n; i++) {
+        resume.file = self->pick.inputs[i]->number;
+        if (rf_rewrite_has_passed(self, i)) {
+            edits[n++] = (struct rf_edit){.kind = RF_EDIT_REMOVE, .file = resume.file};
+        } else if (i == 0 || rf_rewrite_has_passed(self, i - 1) ||
+                   !rf_run_continues(self->pick.inputs[i - 1], self->pick.inputs[i])) {
+            edits[n++] = resume; /* it stands for the rest of its run */
+        }
+    }
+    return n;
+}
 
 /* The files are durable, then their names, then the manifest; only then may what they replace go (D15, S55). */
 static struct rf_result commit(struct rf_job *job)
@@ -275,21 +299,17 @@ static struct rf_result commit(struct rf_job *job)
     struct rf_rewrite  *self = &job->as.rewrite;
     struct rf_manifest *manifest = &job->part->partition->manifest;
     struct rf_fs        fs = job->home->config.fs;
-    uint32_t            n = self->n_outputs + self->n_inputs;
-    rf_assert(self->writer == NULL);
-    rf_assert(self->merge.end);
+    uint32_t            n = 0;
+    rf_assert(job->holds && self->outputs.writer == NULL);
     job->done = true;
-    struct rf_edit *edits = RF_NEW_ARRAY(struct rf_edit, n + 2);
+    struct rf_edit *edits = RF_NEW_ARRAY(struct rf_edit, self->outputs.n + self->pick.n + 3);
     if (edits == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    for (uint32_t i = 0; i < self->n_outputs; i++) {
-        edits[i] = rf_edit_of(rf_sst_info(self->outputs[i]->sst));
+    for (; n < self->outputs.n; n++) {
+        edits[n] = rf_edit_of(rf_sst_info(self->outputs.files[n]->sst));
     }
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        edits[self->n_outputs + i] =
-            (struct rf_edit){.kind = RF_EDIT_REMOVE, .file = self->inputs[i]->number};
-    }
+    n = put_inputs(self, edits, n);
     if (self->flushed.seq != 0) { /* a dropped table gives up its entry */
         edits[n++] = (struct rf_edit){
             .kind = RF_EDIT_FLUSHED,
@@ -344,11 +364,11 @@ void rf_rewrite_take_outputs(struct rf_jobs *jobs, struct rf_job *job)
     if (self->commit_tried) {
         settle_doubtful(jobs, job->part->partition);
     }
-    rf_assert(job->part->n_files + self->n_outputs <= job->part->cap_files);
-    for (uint32_t i = 0; i < self->n_outputs; i++) {
-        rf_part_insert(job->part, self->outputs[i]);
+    while (self->outputs.n != 0) {
+        struct rf_data_file *file = self->outputs.files[--self->outputs.n];
+        file->moved = self->is_drained ? RF_MOVED_NEVER : RF_MOVED_NONE;
+        rf_part_insert(job->part, file);
     }
-    self->n_outputs = 0;
     rf_compaction_filter_count(&self->filter, jobs, job->part);
     rf_jobs_files_changed(jobs, job->part);
 }
@@ -375,25 +395,22 @@ void rf_rewrite_undo(struct rf_jobs *jobs, struct rf_job *job)
 {
     struct rf_rewrite         *self = &job->as.rewrite;
     const struct rf_partition *partition = job->part->partition;
-    rf_note_unreadable(jobs, job->part, &self->merge, self->inputs, self->n_inputs, job->result.rc);
+    rf_note_unreadable(jobs, job->part, &self->merge, self->pick.inputs, self->pick.n,
+                       job->result.rc);
     rf_merge_rows_fini(&self->merge);
-    for (uint32_t i = 0; i < self->n_outputs; i++) {
-        uint64_t number = self->outputs[i]->number;
-        if (!self->commit_tried) {
-            rf_trim_add(jobs, partition, number);
-        } else if (jobs->trim.n_doubtful < RF_DOUBTFUL_MAX) { /* else the next start deletes it */
-            jobs->trim.doubtful[jobs->trim.n_doubtful++] = (struct rf_garbage){partition, number};
+    while (self->commit_tried && self->outputs.n != 0) {
+        struct rf_data_file *file = self->outputs.files[--self->outputs.n];
+        if (jobs->trim.n_doubtful < RF_DOUBTFUL_MAX) { /* else the next start deletes it */
+            jobs->trim.doubtful[jobs->trim.n_doubtful++] =
+                (struct rf_garbage){partition, file->number};
         }
-        rf_data_file_drop(self->outputs[i]);
+        rf_data_file_drop(file);
     }
-    self->n_outputs = 0;
-    if (self->writing != 0) {
-        rf_trim_add(jobs, partition, self->writing);
+    rf_outputs_discard(&self->outputs, jobs);
+    for (uint32_t i = 0; i < self->pick.n; i++) {
+        self->pick.inputs[i]->busy = false;
     }
-    for (uint32_t i = 0; i < self->n_inputs; i++) {
-        self->inputs[i]->busy = false;
-    }
-    if (self->n_inputs == 0) {
+    if (self->pick.n == 0) {
         jobs->retry_at_ms = jobs->place->mono_ms + RETRY_MS;
     } else {
         jobs->merge.retry_at_ms = jobs->place->mono_ms + RETRY_MS; /* flushes are not delayed */

@@ -133,8 +133,8 @@ void rf_snapshot_flushed(struct rf_jobs *jobs, struct rf_part *part, struct rf_r
 static uint32_t files_of(const struct rf_part *part, struct rf_data_file *const **ret_files)
 {
     if (part->work.hold == RF_HOLD_COPY) {
-        *ret_files = &part->engine.export;
-        return part->engine.export != NULL;
+        *ret_files = part->engine.export;
+        return part->engine.n_export;
     }
     *ret_files = part->files;
     return part->n_files;

@@ -9,6 +9,7 @@
 
 /* A deletion that found no file descriptor is tried again after this time. Shard 0 also measures the disk so often. */
 #define RETRY_MS 1000u
+#define SHRINK_MS 20u /* it measures so often while the change log may have to make room */
 #define FAILED_MS                                                                                  \
     60000u /* a deletion that failed for another reason is tried again after so long */
 #define WAL_PATH (RF_PATH_SIZE + RF_WAL_NAME_SIZE + 8u)
@@ -281,7 +282,10 @@ struct rf_job *rf_trim_begin(struct rf_jobs *jobs)
     if ((!due && !look) || jobs->trim.running) {
         return NULL;
     }
-    jobs->trim.look_at_ms = now_ms + RETRY_MS;
+    bool has_change_log =
+        config->change_log != NULL && rf_change_log_stats(config->change_log).bytes != 0;
+    jobs->trim.look_at_ms =
+        now_ms + (has_change_log && rf_space_is_tight(jobs->disk->space) ? SHRINK_MS : RETRY_MS);
     struct rf_job *job = rf_job_new(jobs, &trim_ops, NULL);
     if (job == NULL) {
         return NULL;

@@ -1,5 +1,6 @@
 /* Merges memtables, SSTables and an instance into one sequence of rows in (token, key) order, one row per key: the newest, or, when
- * the key has siblings, all of them joined. Thread: one at a time. Blocks: reads blocks. */
+ * the key has siblings, all of them joined. It reads an SSTable only between that file's first and last token, so its cost and
+ * memory follow the number of runs, not of files. Thread: one at a time. Blocks: reads blocks. */
 #ifndef RF_STORAGE_PART_MERGE_ROWS_H
 #define RF_STORAGE_PART_MERGE_ROWS_H
 
@@ -10,7 +11,8 @@
 struct rf_merge_rows_source {
     bool is_sst;
     bool end;
-    bool current; /* its row has the merge's current key; not set when the merge has `only` */
+    bool is_waiting; /* an SSTable whose first token the merge has not reached */
+    bool current;    /* its row has the merge's current key; not set when the merge has `only` */
     const struct rf_memtable *table; /* that `memtable` walks */
     struct rf_memtable_iter   memtable;
     struct rf_sst_iter        sst;
@@ -24,8 +26,12 @@ struct rf_merge_rows_source {
 struct rf_merge_rows {
     struct rf_merge_rows_source *sources;
     uint32_t                     n, cap;
-    bool                         end;
-    uint32_t                     failed; /* the source that could not be read; cap: none */
+    struct rf_merge_rows_source     *
+        *open; /* those that neither wait nor have ended, in the order of adding */
+    uint32_t n_open, n_waiting;
+    uint64_t wake_token; /* the lowest first token of those that wait */
+    bool     end;
+    uint32_t failed; /* the source that could not be read; cap: none */
     /* Returns whether the merge may skip this block of a source. `why` is RF_CORRUPT or RF_IO_ERROR. NULL: the merge
      * fails at such a block. */
     bool (*may_skip)(void *argument, uint32_t source, const struct rf_sst_extent *block,
@@ -51,9 +57,8 @@ void                        rf_merge_rows_fini(struct rf_merge_rows *merge);
 RF_CHECKED struct rf_result rf_merge_rows_add_sst(struct rf_merge_rows *merge,
                                                   const struct rf_sst *sst, uint64_t token,
                                                   struct rf_slice key, bool cached_only);
-/* Adds all rows of a table file; after may_skip is set. */
-RF_CHECKED struct rf_result rf_merge_rows_add_whole_sst(struct rf_merge_rows *merge,
-                                                        const struct rf_sst  *sst);
+/* Adds all rows of a table file. */
+void rf_merge_rows_add_whole_sst(struct rf_merge_rows *merge, const struct rf_sst *sst);
 void rf_merge_rows_add_memtable(struct rf_merge_rows *merge, const struct rf_memtable *memtable,
                                 uint64_t token, struct rf_slice key);
 /* Adds an instance, as the last source. As rf_cursor_seek. */
@@ -66,6 +71,8 @@ RF_CHECKED struct rf_result rf_merge_rows_start(struct rf_merge_rows *merge);
 RF_CHECKED struct rf_result rf_merge_rows_next(struct rf_merge_rows *merge);
 /* Moves on to the first key with a token >= the given; stays when the merge is there or behind. As rf_merge_rows_next. */
 RF_CHECKED struct rf_result rf_merge_rows_seek(struct rf_merge_rows *merge, uint64_t token);
+/* Have several sources a row of the current key? */
+bool rf_merge_rows_is_shared(const struct rf_merge_rows *merge);
 /* After a failure: the source (in order of adding) and the block that could not be read. False: it was
  * not a source. */
 bool rf_merge_rows_failed(const struct rf_merge_rows *merge, uint32_t *ret_source,

@@ -73,6 +73,16 @@ struct rf_result rf_part_put(struct rf_tables *tables, struct rf_part *part, uin
     return put;
 }
 
+struct rf_result rf_part_put_marker(struct rf_tables *tables, struct rf_part *part, uint64_t token,
+                                    const struct rf_row *row, uint64_t seq)
+{
+    size_t before = part->active == NULL ? 0 : rf_memtable_bytes(part->active);
+    RF_TRY(make_active(part));
+    struct rf_result put = rf_memtable_put_if_newer(part->active, token, row, seq);
+    count_growth(tables, part, before);
+    return put;
+}
+
 struct rf_result rf_part_recover(struct rf_part *part, struct rf_old_log *old_log, uint64_t token,
                                  const struct rf_row *row)
 {
@@ -230,6 +240,19 @@ void rf_part_remove(struct rf_part *part, const struct rf_data_file *file)
     part->n_files--;
     memmove(&part->files[at], &part->files[at + 1],
             sizeof(struct rf_data_file *) * (part->n_files - at));
+}
+
+void rf_part_copy_resumes(struct rf_part *part)
+{
+    const struct rf_manifest *manifest = &part->partition->manifest;
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        struct rf_data_file *file = part->files[i];
+        file->resume.token = 0;
+        for (uint32_t r = 0; r < manifest->n_resumes; r++) {
+            file->resume = manifest->resumes[r].file == file->number ? manifest->resumes[r].resume
+                                                                     : file->resume;
+        }
+    }
 }
 
 bool rf_part_is_refilling(const struct rf_part *part)

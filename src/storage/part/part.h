@@ -1,6 +1,6 @@
 /* The data of one shard: its tables, and each table's part in every partition: memtables and files.
  *
- * A part's files change only at the end of a job that holds the partition, on the owner thread. A frozen memtable
+ * A part's files change only at the end of a job that holds the partition, on the owner thread. Other jobs take references to them. A frozen memtable
  * and an open file never change, so any thread may read them. Thread: owner, unless stated otherwise. */
 #ifndef RF_STORAGE_PART_PART_H
 #define RF_STORAGE_PART_PART_H
@@ -22,7 +22,7 @@ enum rf_moved {
     RF_MOVED_UNDER_WAY, /* a transfer reads it */
     RF_MOVED_SOME,      /* the engine was full, and took only what made room */
     RF_MOVED_ALL,
-    RF_MOVED_SHORT_KEYS, /* all but the rows whose keys are too long for the instance */
+    RF_MOVED_SHORT_KEYS, /* all but those that stay in files: rows with long keys, and the dead rows of a volatile instance */
     RF_MOVED_NEVER,      /* the file has only such rows */
 };
 
@@ -43,6 +43,10 @@ struct rf_data_file {
     bool          unsound;   /* the scrub could not open it again, so a start would lose it */
     uint64_t      unread_ms; /* when a merge did not get a block of it; 0: never */
     enum rf_moved moved;
+    uint64_t      dead_bytes,
+        expiring_bytes; /* estimates of job/garbage.c: a rewrite would free them now, or soon */
+    struct rf_resume
+        resume; /* the manifest's; token 0: no unfinished compaction has passed any of its rows */
     /* Written by former.c only: the part of the file that the node has given up, in thousandths, under this layout. */
     uint32_t             former_share;
     uint64_t             former_layout;
@@ -73,13 +77,32 @@ enum rf_hold {
 
 /* What jobs are to do with a part. Only they write it. */
 struct rf_part_work {
-    bool     flush;       /* the active memtable is to be flushed */
-    bool     look;        /* the strategy is to be asked: files changed, or time passed */
-    bool     major;       /* an operator wants all files merged into one; until that has ended */
-    uint32_t score;       /* rf_pick_score (job/job.h), as of the last flush, merge or `look` */
+    bool flush; /* the active memtable is to be flushed */
+    bool look;  /* the strategy is to be asked: files changed, or time passed */
+    bool major; /* an operator wants all runs merged into one; until that has ended */
+    /* Pieces keep the tombstones that hide a row of another input, so a major compaction may need a second pass. */
+    enum { RF_PASS_FIRST, RF_PASS_INCOMPLETE, RF_PASS_SECOND } major_pass;
+    uint64_t major_run;        /* the output of its last piece */
+    bool     postponed;        /* as in struct rf_pick, from the last `look` */
+    uint64_t unfinished_bytes; /* likewise */
+    uint32_t n_runs;           /* likewise */
+    uint32_t score;       /* rf_pick_score (job/pick.h), as of the last flush, merge or `look` */
     uint32_t idle_merges; /* merges in a row that removed no row (job/merge.c); a flush resets it */
     enum rf_hold hold;
     uint64_t copied_ms; /* when rows of a large copy came last, by the monotonic clock; 0: never */
+};
+
+/* The last estimate of the part's garbage. Only job/garbage.c writes it. Times are by the monotonic clock. */
+struct rf_part_garbage {
+    bool     is_current, is_sampling;
+    uint64_t bytes;        /* of the files that were sampled */
+    uint64_t hidden_bytes; /* of rows that a newer one in another file replaces */
+    uint64_t oldest_hlc;   /* of those */
+    uint64_t dead_bytes;   /* that have expired, or may be purged */
+    uint64_t sampled_ms;
+    uint64_t flushed_rows, freed_bytes; /* since then */
+    uint64_t seq, written_ms;           /* of the last write, up to a few seconds late */
+    uint64_t flushed_ms;
 };
 
 /* Ranges that the node has given up. Only former.c writes it. */
@@ -102,16 +125,19 @@ struct rf_part_engine {
     bool          recording; /* a commit decides between the instance and its copy */
     bool          note_due;  /* the manifest is to be written, even if nothing else needs that */
     bool          discards;  /* an operator has given the instance up */
+    bool          has_only_copy; /* a volatile instance has a marker that no memtable or file has */
     /* That of an operator. RENEWING: it is over, and the rows now pass through a file into a new instance. */
     enum { RF_SWEEP_NONE, RF_SWEEP_WANTED, RF_SWEEP_RUNNING, RF_SWEEP_RENEWING } sweep;
-    bool has_export;             /* the instance was copied, and has taken no batch since */
-    struct rf_data_file *export; /* that copy, which no manifest names; NULL: there are no rows */
-    uint64_t spare_file;         /* a number for it that the manifest has given; 0: none */
-    uint64_t retry_at_ms;        /* of a copy or a change of the manifest */
-    uint64_t sweep_at_ms;        /* no sweep begins by itself before */
-    uint64_t flush_at_ms;        /* while the engine is full */
-    uint32_t idle_sweeps;        /* in a row that removed little */
-    uint32_t lost;               /* instances of this run that have lost rows */
+    bool has_export;              /* the instance was copied, and has taken no batch since */
+    struct rf_data_file **export; /* the files of that copy, which no manifest names */
+    uint32_t n_export;
+    uint64_t
+        spare_file; /* the first of the numbers that the manifest has given for them; 0: none */
+    uint64_t retry_at_ms; /* of a copy or a change of the manifest */
+    uint64_t sweep_at_ms; /* no sweep begins by itself before */
+    uint64_t flush_at_ms; /* while the engine is full */
+    uint32_t idle_sweeps; /* in a row that removed little */
+    uint32_t lost;        /* instances of this run that have lost rows */
 };
 
 /* The calls of a table's engine that a store has under way. */
@@ -131,13 +157,14 @@ struct rf_part {
     struct rf_memtable    *frozen; /* being flushed, or waiting for the next try */
     bool                   active_pins, frozen_pins; /* they hold rows of earlier runs' logs */
     bool flushed_early; /* such rows were flushed while others stayed: a restart replays both */
-    struct rf_data_file **files; /* newest first */
-    uint32_t              n_files, cap_files;
-    struct rf_losses      losses;
-    struct rf_marks      *marks;  /* NULL: nothing is known to be equal on other nodes */
-    struct rf_recent      recent; /* of a table that other nodes have, too */
-    struct rf_part_work   work;
-    struct rf_part_former former;
+    struct rf_data_file  **files; /* newest first */
+    uint32_t               n_files, cap_files;
+    struct rf_losses       losses;
+    struct rf_marks       *marks;  /* NULL: nothing is known to be equal on other nodes */
+    struct rf_recent       recent; /* of a table that other nodes have, too */
+    struct rf_part_work    work;
+    struct rf_part_garbage garbage;
+    struct rf_part_former  former;
     struct rf_instance
         *instance; /* of a storage engine; NULL: all rows are in memtables and files */
     struct rf_part_engine engine;
@@ -224,6 +251,10 @@ bool rf_part_make_room(struct rf_tables *tables, struct rf_part *part, const str
  * As rf_memtable_put. */
 RF_CHECKED struct rf_result rf_part_put(struct rf_tables *tables, struct rf_part *part,
                                         uint64_t token, const struct rf_row *row, uint64_t seq);
+/* Puts a marker that the part's instance has, too, unless the memtable has a newer row. As rf_memtable_put. */
+RF_CHECKED struct rf_result rf_part_put_marker(struct rf_tables *tables, struct rf_part *part,
+                                               uint64_t token, const struct rf_row *row,
+                                               uint64_t seq);
 /* Puts a row of an earlier run's log in, unless the memtable has a newer one. Its bytes are counted later
  * (rf_tables_count_memory). Thread: the one that recovers the partition. */
 RF_CHECKED struct rf_result rf_part_recover(struct rf_part *part, struct rf_old_log *old_log,
@@ -259,6 +290,8 @@ RF_CHECKED struct rf_result rf_part_reserve(struct rf_part *part, uint32_t n);
 /* Inserts the file, newest first. Call rf_part_reserve before. */
 void rf_part_insert(struct rf_part *part, struct rf_data_file *file);
 void rf_part_remove(struct rf_part *part, const struct rf_data_file *file);
+/* Gives the files their `resume` from the manifest, which no job may hold. */
+void rf_part_copy_resumes(struct rf_part *part);
 /* Do the rows that the part lacks come back without help? They do after a restore, and after the crash of a volatile engine. */
 bool rf_part_is_refilling(const struct rf_part *part);
 /* A block of the file is damaged: hides the keys that it may have, also from the row cache. */

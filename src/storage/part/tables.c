@@ -142,9 +142,10 @@ static void fini_part(struct rf_part *part)
         rf_data_file_drop(part->files[i]);
     }
     rf_mem_free(part->files);
-    if (part->engine.export != NULL) {
-        rf_data_file_drop(part->engine.export); /* the next start deletes it */
+    for (uint32_t i = 0; i < part->engine.n_export; i++) {
+        rf_data_file_drop(part->engine.export[i]); /* the next start deletes it */
     }
+    rf_mem_free((void *)part->engine.export);
     rf_instance_drop(part->instance);
     rf_losses_fini(&part->losses);
     rf_marks_free(part->marks);
@@ -246,7 +247,7 @@ static void check_part(const struct rf_part *part)
         const struct rf_data_file *file = part->files[i];
         const struct rf_sst_info  *info = rf_sst_info(file->sst);
         rf_assert(part->instance != NULL || file->moved == RF_MOVED_NONE);
-        rf_assert(file->refs != 0 && (partition->busy || !file->busy));
+        rf_assert(file->refs != 0);
         rf_assert(info->table == part->table->id && info->partition == partition->number);
         rf_assert(info->file == file->number && info->first_token <= info->last_token);
         rf_assert(i == 0 || part->files[i - 1]->number > file->number);

@@ -90,7 +90,7 @@ static const char full_node[] =
     "         max_requests: 4096, header_timeout: 10s, body_timeout: 60s, idle_timeout: 75s,\n"
     "         max_connections_per_address: 0, drain_delay: 0, idempotency_window: 15m}\n"
     "storage: {memtable: 64MiB, memtable_total: 256MiB, block_cache: 64MiB, wal_max: 1GiB, change_log: 0,\n"
-    "  open_files: 4096,\n"
+    "  open_files: 4096, file_max: 1GiB,\n"
     "          partitions: 16, durability: group, disk_reserve: 5%, compaction: on, scrub_interval: 30d,\n"
     "          compaction_bandwidth: none}\n"
     "repair: {hint_window: 3h, interval: 5s, bandwidth: 50MiB/s, yield: on}\n"

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "sim/disk.h"
 #include "storage/db_private.h"
-#include "storage/file/sst_writer.h"
+#include "storage/job/job.h"
 
 #define MIB (1024u * 1024)
 
@@ -114,11 +114,14 @@ static enum rf_store_status fill(struct place *place, unsigned first, unsigned n
     return status;
 }
 
+/* Also commits a merge, unless its partition is in use. */
 static void finish(struct place *place, struct rf_job *job)
 {
-    while (!rf_job_step(job)) {
+    for (; job != NULL; job = rf_merge_commit_begin(&place->store->jobs)) {
+        while (!rf_job_step(job)) {
+        }
+        assert_rc_ok(rf_store_job_end(place->store, job));
     }
-    assert_rc_ok(rf_store_job_end(place->store, job));
 }
 
 static void flush(struct place *place)
@@ -215,7 +218,7 @@ static void files_of_a_copy_are_no_backlog(void **state)
     close_place(&place);
 }
 
-/* Two merges, a flush and a deletion run at the same time, never two in one partition, and all rows stay
+/* Two merges, a flush and a deletion run at the same time, and all rows stay
  * readable (S53, S56). Method: start all possible jobs and run their steps in turn. */
 static void jobs_run_side_by_side(void **state)
 {
@@ -242,8 +245,8 @@ static void jobs_run_side_by_side(void **state)
         for (unsigned i = 0; i < n; i++) {
             if (jobs[i] != NULL && rf_job_step(jobs[i])) {
                 assert_rc_ok(rf_store_job_end(place.store, jobs[i]));
-                jobs[i] = NULL;
-                left--;
+                jobs[i] = rf_merge_commit_begin(&place.store->jobs);
+                left -= jobs[i] == NULL;
             }
         }
         struct rf_store_done done = read_key(place.store, TEST_TABLE, rf_slice_str("key00007"));
@@ -366,7 +369,7 @@ static void space_is_reserved(void **state)
     struct place place;
     open_place(&place, 2, 0);
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL); /* the refusal is expected */
-    strategy.options[LEAST] = 99;
+    rf_store_set_compaction(place.store, false);
     for (unsigned i = 0; i < 2; i++) {
         (void)fill(&place, 0, 400, 5000);
         flush(&place);
@@ -374,6 +377,7 @@ static void space_is_reserved(void **state)
     work(&place);
     uint64_t bytes = rf_store_stats(place.store).file_bytes;
     rf_disk_set_capacity(place.disk, rf_disk_used(place.disk) + bytes * 7 / 10);
+    rf_store_set_compaction(place.store, true);
     strategy.options[LEAST] = 2;
     rf_store_request_compaction(place.store);
     struct rf_job *first = rf_store_job_begin(place.store);
@@ -606,10 +610,10 @@ static void flushes_freeze_little(void **state)
     close_place(&place);
 }
 
-/* A long merge holds one partition. The memtables of the others are flushed as often as without it, into files that are not
+/* During a long merge, memtables are flushed as often as without it, into files that are not
  * much smaller, so that memory stays bounded and no write is refused. Method: a merge that does not end while the limit of one
  * table, then of all, is reached many times. */
-static void a_long_merge_delays_no_other_flush(void **state)
+static void a_long_merge_delays_no_flush(void **state)
 {
     (void)state;
     for (unsigned all = 0; all < 2; all++) {
@@ -628,18 +632,16 @@ static void a_long_merge_delays_no_other_flush(void **state)
         assert_true(merge != NULL && rf_job_is_merge(merge));
         work(&place);
         struct rf_store_stats before = rf_store_stats(place.store);
-        for (unsigned i = 0; i < 200; i++) { /* 8 MB, of which the held partition gets 500 KB */
+        for (unsigned i = 0; i < 200; i++) { /* 8 MB */
             assert_int_equal(RF_STORE_STORED, fill(&place, i * 20, 20, 2000));
             work(&place);
             rf_store_check(place.store);
             assert_true(rf_store_stats(place.store).memtable_bytes < 2 * MIB);
         }
         struct rf_store_stats after = rf_store_stats(place.store);
-        assert_in_range(after.flushes - before.flushes, 6 * 15, 16 * 15);
-        assert_true(rf_store_flush_wanted(place.store)); /* the one that waits */
-        finish(&place, merge);
-        work(&place);
+        assert_in_range(after.flushes - before.flushes, 6 * 16, 16 * 16);
         assert_false(rf_store_flush_wanted(place.store));
+        finish(&place, merge);
         close_place(&place);
     }
 }
@@ -785,7 +787,7 @@ int main(void)
         cmocka_unit_test(broken_strategy_slows_in_the_end),
         cmocka_unit_test(memory_slows_before_it_refuses),
         cmocka_unit_test(flushes_freeze_little),
-        cmocka_unit_test(a_long_merge_delays_no_other_flush),
+        cmocka_unit_test(a_long_merge_delays_no_flush),
         cmocka_unit_test(output_is_pushed_out),
         cmocka_unit_test(own_tables_wait_for_space),
         cmocka_unit_test(plugins_are_blamed_for_their_own_merges),

@@ -712,10 +712,12 @@ static void rows_of_a_kept_file_count_once(void **state)
     rig->policy.groups = (struct rf_key_groups){.parts = 1, .delimiter_size = 1, .delimiter = "/"};
     rig_name(rig, rig->in_memory);
     rig_settle(rig);
-    const struct rf_row value = row_of("a/1", version(1), "v");
-    struct rf_row       tombstone = row_of("a/2", version(1), "");
+    const struct rf_row value = row_of("a/1", version(1), "v"),
+                        other = row_of("a/2", version(1), "v");
+    struct rf_row tombstone = row_of("a/3", version(1), "");
     tombstone.flags = RF_ROW_TOMBSTONE;
     assert_int_equal(RF_STORE_STORED, rig_apply(rig, token_of("a"), &value, RF_APPLY_MERGE).status);
+    assert_int_equal(RF_STORE_STORED, rig_apply(rig, token_of("a"), &other, RF_APPLY_MERGE).status);
     assert_int_equal(RF_STORE_STORED,
                      rig_apply(rig, token_of("a"), &tombstone, RF_APPLY_MERGE).status);
     rf_store_request_flush(rig->store);

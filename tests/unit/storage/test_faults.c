@@ -356,7 +356,9 @@ static void files_of_failed_commits_go(void **state)
     rf_store_request_compaction(store);
     struct rf_job *job = rf_store_job_begin(store);
     assert_false(rf_job_step(job)); /* opens the files */
-    assert_false(rf_job_step(job)); /* writes the rows */
+    assert_true(rf_job_step(job));  /* writes the rows */
+    assert_rc_ok(rf_store_job_end(store, job));
+    job = rf_store_job_begin(store);
     faults->rc[SYNC] = RF_DISK_RESERVE;
     assert_true(rf_job_step(job)); /* commits */
     assert_rc(RF_DISK_RESERVE, rf_store_job_end(store, job));

@@ -630,6 +630,7 @@ static void run_seed(uint64_t seed, struct model *sum)
     model->config.memtable_max = 6000;
     model->config.memtable_total_max = 30000;
     model->config.wal_max = 12000;
+    model->config.file_max = seed % 11 < 6 ? 1200 + 100 * (seed % 11) : 0;
     model->config.open_files = seed % 7 < 3 ? (uint32_t)(seed % 7) + 1 : 0;
     open_model(model);
     for (unsigned life = 0; life < 6; life++) {

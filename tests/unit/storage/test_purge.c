@@ -56,8 +56,8 @@ struct world {
     struct rf_disk     *disk;
     struct rf_fs        inner;
     struct rf_fs_ops    outer; /* checks that table files are only written from front to back */
-    uint64_t            sizes[256];
-    bool                tables[256]; /* indexed by handle: a table file that is being written */
+    uint64_t            sizes[1024];
+    bool                tables[1024]; /* indexed by handle: a table file that is being written */
     struct rf_db_config config;
     struct rf_db       *db;
     struct rf_job      *jobs[4];
@@ -133,7 +133,7 @@ static struct rf_result watch_open(void *context, const char *path, unsigned fla
     demand(world, !table || (flags & RF_OPEN_WRITE) == 0 || (flags & RF_OPEN_CREATE) != 0);
     struct rf_result opened = world->inner.ops->open(world->inner.context, path, flags, ret_file);
     if (rf_ok(opened)) {
-        demand(world, ret_file->handle < 256);
+        demand(world, ret_file->handle < 1024);
         world->tables[ret_file->handle] = table;
         world->sizes[ret_file->handle] = 0;
     }
@@ -515,6 +515,7 @@ static void run_seed(uint64_t seed, struct strategy *strategy, struct world *sum
     world->config.memtable_max = 3000;
     world->config.memtable_total_max = 20000;
     world->config.wal_max = 16000;
+    world->config.file_max = seed % 2 == 0 ? 1200 : 0;
     open_world(world);
     for (unsigned life = 0; life < 5; life++) {
         rf_disk_stop_after(world->disk, 1 + below(world, 700));

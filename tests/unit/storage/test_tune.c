@@ -287,12 +287,12 @@ static void a_compaction_takes_any_number_of_files(void **state)
     make(&fixture, RF_SYNC_GROUP);
     struct rf_store *store = store_of(&fixture);
     rf_store_set_compaction(store, false);
-    for (uint64_t i = 1; i <= RF_FILES_MAX + 5; i++) {
+    for (uint64_t i = 1; i <= RF_RUNS_MAX + 5; i++) {
         assert_int_equal(RF_STORE_STORED, put(store, "a", i, "v"));
         rf_store_request_flush(store);
         assert_int_equal(0, run_store_jobs(store, 1));
     }
-    assert_int_equal(RF_FILES_MAX + 5, rf_store_stats(store).files);
+    assert_int_equal(RF_RUNS_MAX + 5, rf_store_stats(store).files);
     rf_store_request_compaction(store);
     assert_int_equal(0, run_store_jobs(store, 1));
     assert_int_equal(1, rf_store_stats(store).files);
@@ -302,9 +302,11 @@ static void a_compaction_takes_any_number_of_files(void **state)
 static void finish_job(struct rf_store *store, struct rf_job *job)
 {
     assert_non_null(job);
-    while (!rf_job_step(job)) {
+    for (; job != NULL; job = rf_merge_commit_begin(&store->jobs)) {
+        while (!rf_job_step(job)) {
+        }
+        assert_rc_ok(rf_store_job_end(store, job));
     }
-    assert_rc_ok(rf_store_job_end(store, job));
 }
 
 /* Under steady writes some merge always runs. An operator's compaction must end all the same. */
@@ -375,11 +377,8 @@ static void compactions_go_by_partitions(void **state)
     for (uint32_t merges = 0; merges < 8;) {
         assert_int_equal(merges / 2, rf_store_n_compacted(store));
         struct rf_job *job = rf_store_job_begin(store);
-        assert_non_null(job);
-        merges += rf_job_is_merge(job);
-        while (!rf_job_step(job)) {
-        }
-        assert_rc_ok(rf_store_job_end(store, job));
+        merges += job != NULL && rf_job_is_merge(job);
+        finish_job(store, job);
     }
     assert_int_equal(4, rf_store_n_compacted(store));
     drop(&fixture);

@@ -1,5 +1,6 @@
-/* Export: the rows of an instance are copied into one table file. A snapshot links that file; a part that leaves its engine, or
- * whose instance has lost rows, takes it in place of the instance (instance_record.c). */
+/* Export: the rows of an instance are copied into SSTables. A snapshot links them; a part that leaves its engine, or
+ * whose instance has lost rows, takes them in place of the instance (instance_record.c). */
+#include "base/mem.h"
 #include "storage/engine/cursor.h"
 #include "storage/job/engine/engine_job.h"
 
@@ -10,9 +11,8 @@ struct export_job {
     struct rf_table_policy policy;
     struct rf_cursor       cursor;
     struct rf_row_stats    expected, found;
-    uint64_t               number, reserved;
-    struct rf_sst_writer  *writer;
-    struct rf_data_file   *file;
+    uint64_t               reserved;
+    struct rf_outputs      outputs;
 };
 
 static struct rf_result start(struct rf_job *job, struct export_job *self)
@@ -25,10 +25,8 @@ static struct rf_result start(struct rf_job *job, struct export_job *self)
 static struct rf_result copy_row(struct rf_job *job, struct export_job *self)
 {
     const struct rf_row_entry *entry = &self->cursor.entry;
-    if (self->writer == NULL) {
-        const struct rf_sst_options options = {.file = self->number, .uncached = true};
-        RF_TRY(
-            rf_output_open(job, self->job.part->partition, &self->policy, options, &self->writer));
+    if (rf_outputs_is_full(&self->outputs, entry->token, &entry->row)) {
+        RF_TRY(rf_outputs_finish(&self->outputs));
     }
     uint64_t size = rf_entry_size(&entry->row);
     uint64_t used = size < self->reserved ? size : self->reserved;
@@ -36,7 +34,7 @@ static struct rf_result copy_row(struct rf_job *job, struct export_job *self)
     self->reserved -= used;
     self->job.bytes += size;
     rf_row_stats_add(&self->found, entry);
-    return rf_sst_writer_add(self->writer, entry->token, &entry->row);
+    return rf_outputs_add(&self->outputs, entry->token, &entry->row);
 }
 
 static struct rf_result finish(struct rf_job *job, struct export_job *self)
@@ -45,9 +43,7 @@ static struct rf_result finish(struct rf_job *job, struct export_job *self)
     if (!self->cursor.salvages) {
         RF_TRY(rf_instance_check_rows(&self->found, &self->expected, &self->cursor.error));
     }
-    return self->writer == NULL
-               ? rf_result(RF_OK)
-               : rf_output_close(job, self->job.part->partition, self->writer, &self->file);
+    return rf_outputs_finish(&self->outputs);
 }
 
 static struct rf_result step(struct rf_job *job)
@@ -74,11 +70,12 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
     struct rf_part    *part = self->job.part;
     if (rf_ok(result) && part->instance == self->job.instance && !part->engine.recording) {
         part->engine.has_export = true;
-        part->engine.export = self->file;
-        self->file = NULL;
+        part->engine.export = self->outputs.files;
+        part->engine.n_export = self->outputs.n;
+        self->outputs = (struct rf_outputs){0};
         return;
     }
-    rf_trim_add(jobs, part->partition, self->number);
+    rf_outputs_discard(&self->outputs, jobs);
     if (rf_ok(result) || result.rc == RF_CONFLICT || part->instance != self->job.instance) {
         return;
     }
@@ -99,18 +96,17 @@ static void fini(struct rf_job *job)
     struct export_job *self = (struct export_job *)job->engine;
     rf_space_release(job->space, self->reserved);
     rf_cursor_fini(&self->cursor);
-    rf_sst_writer_free(self->writer);
-    if (self->file != NULL) {
-        rf_data_file_drop(self->file);
-    }
+    rf_outputs_fini(&self->outputs);
 }
 
 void rf_export_discard(struct rf_jobs *jobs, struct rf_part *part)
 {
-    if (part->engine.export != NULL) {
-        rf_trim_add(jobs, part->partition, part->engine.export->number);
-        rf_data_file_drop(part->engine.export);
+    while (part->engine.n_export != 0) {
+        struct rf_data_file *file = part->engine.export[--part->engine.n_export];
+        rf_trim_add(jobs, part->partition, file->number);
+        rf_data_file_drop(file);
     }
+    rf_mem_free((void *)part->engine.export);
     part->engine.export = NULL;
     part->engine.has_export = false;
 }
@@ -147,15 +143,25 @@ struct rf_job *rf_export_begin(struct rf_jobs *jobs, struct rf_part *part)
         return NULL;
     }
     struct rf_job *job = rf_engine_job_new(jobs, &ops, part, instance, sizeof(struct export_job));
-    if (job != NULL) {
-        struct export_job *self = (struct export_job *)job->engine;
-        self->policy = part->table->policy;
-        self->expected = instance->meta.state.stats;
-        self->number = part->engine.spare_file;
-        part->engine.spare_file = 0;
-        rf_cursor_init(&self->cursor, instance, UINT64_MAX, 0);
-        self->cursor.salvages = salvages;
-        self->cursor.grouped = rf_has_groups(&self->policy.groups);
+    if (job == NULL) {
+        return NULL;
     }
+    struct export_job *self = (struct export_job *)job->engine;
+    self->policy = part->table->policy;
+    self->expected = instance->meta.state.stats;
+    rf_cursor_init(&self->cursor, instance, UINT64_MAX, 0);
+    self->cursor.salvages = salvages;
+    self->cursor.grouped = rf_has_groups(&self->policy.groups);
+    self->outputs = (struct rf_outputs){.policy = &self->policy,
+                                        .file_max = rf_part_file_max(part, job->home) /
+                                                    (self->cursor.grouped ? 2 : 1),
+                                        .number = part->engine.spare_file,
+                                        .uncached = true};
+    if (!rf_outputs_init(&self->outputs, job->home, part->partition, self->expected.bytes,
+                         RF_OUTPUTS_MAX)) {
+        rf_engine_job_cancel(job);
+        return NULL;
+    }
+    part->engine.spare_file = 0;
     return job;
 }

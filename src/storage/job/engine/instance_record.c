@@ -1,5 +1,6 @@
 /* What the manifest says of a part's instance: it is named before its first batch, and dropped in the commit that adds its rows as a
  * file or records their loss. These jobs call no engine. The last one deletes the directory. */
+#include "base/mem.h"
 #include "base/log.h"
 #include "storage/job/engine/engine_job.h"
 
@@ -18,19 +19,23 @@ static struct rf_result commit(struct rf_job *job)
 static void fini(struct rf_job *job)
 {
     rf_instance_drop(job->as.instance.instance);
+    rf_mem_free(job->as.instance.edits);
 }
 
 /* Takes over a reference to the instance. */
 static struct rf_job *new_job(struct rf_jobs *jobs, const struct rf_job_ops *ops,
                               struct rf_part *part, struct rf_instance *instance)
 {
-    struct rf_job *job = instance == NULL ? NULL : rf_job_new(jobs, ops, part);
+    struct rf_edit *edits =
+        RF_NEW_ARRAY(struct rf_edit, 2 + (part == NULL ? 0 : part->engine.n_export));
+    struct rf_job *job = instance == NULL || edits == NULL ? NULL : rf_job_new(jobs, ops, part);
     if (job == NULL) {
         rf_instance_drop(instance);
+        rf_mem_free(edits);
         return NULL;
     }
-    job->as.instance = (struct rf_instance_job){
-        .instance = instance, .edits = {rf_instance_edit(instance)}, .n_edits = 1};
+    edits[0] = rf_instance_edit(instance);
+    job->as.instance = (struct rf_instance_job){.instance = instance, .edits = edits, .n_edits = 1};
     return job;
 }
 
@@ -77,7 +82,7 @@ static struct rf_job *begin_create(struct rf_jobs *jobs, struct rf_part *part)
                    rf_instance_new(jobs->place->home, part->partition->number, &edit, engine));
 }
 
-/* ---- Its last batch, and a number for its copy -------------------------------------------- */
+/* ---- Its last batch, and numbers for its copy - -------------------------------------------- */
 
 static void end_note(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
 {
@@ -94,7 +99,8 @@ static struct rf_job *begin_note(struct rf_jobs *jobs, struct rf_part *part)
         .name = "note of an instance", .step = commit, .end = end_note, .fini = fini};
     struct rf_job *job = new_job(jobs, &ops, part, rf_instance_take(part->instance));
     if (job != NULL) {
-        job->as.instance.spare_file = part->partition->manifest.next_file++;
+        job->as.instance.spare_file =
+            atomic_fetch_add(&part->partition->manifest.next_file, RF_OUTPUTS_MAX);
         part->engine.note_due = false;
         /* After a failed commit the manifest may name the copy, until this one has succeeded. */
         part->engine.recording = part->engine.has_export;
@@ -126,10 +132,11 @@ static void end_retire(struct rf_jobs *jobs, struct rf_job *job, struct rf_resul
     if (!end_job(jobs, part, result)) {
         return;
     }
-    if (part->engine.export != NULL) {
-        rf_part_insert(part, part->engine.export);
-        rf_recent_cut(&part->recent, rf_sst_max_hlc(part->engine.export->sst));
+    for (uint32_t i = 0; i < part->engine.n_export; i++) {
+        rf_part_insert(part, part->engine.export[i]);
+        rf_recent_cut(&part->recent, rf_sst_max_hlc(part->engine.export[i] -> sst));
     }
+    rf_mem_free((void *)part->engine.export);
     for (uint32_t i = 0; i < part->n_files; i++) {
         part->files[i]->moved = RF_MOVED_NONE;
     }
@@ -154,7 +161,7 @@ static struct rf_job *begin_retire(struct rf_jobs *jobs, struct rf_part *part)
         .name = "end of an instance", .step = commit, .end = end_retire, .fini = fini};
     struct rf_instance *instance = part->instance;
     uint64_t            bound = instance->meta.state.bound;
-    struct rf_job      *job = rf_ok(rf_part_reserve(part, 1))
+    struct rf_job      *job = rf_ok(rf_part_reserve(part, part->engine.n_export))
                                   ? new_job(jobs, &ops, part, rf_instance_take(instance))
                                   : NULL;
     if (job == NULL) {
@@ -162,8 +169,8 @@ static struct rf_job *begin_retire(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct rf_instance_job *self = &job->as.instance;
     self->edits[0] = (struct rf_edit){.kind = RF_EDIT_INSTANCE, .table = part->table->id};
-    if (part->engine.export != NULL) {
-        self->edits[self->n_edits++] = rf_edit_of(rf_sst_info(part->engine.export->sst));
+    for (uint32_t i = 0; i < part->engine.n_export; i++) {
+        self->edits[self->n_edits++] = rf_edit_of(rf_sst_info(part->engine.export[i] -> sst));
     }
     /* The loss begins only now. Its rebuild must see the salvaged rows, to remove those whose deletes the partners have purged. */
     if ((instance->status == RF_INSTANCE_DAMAGED || part->engine.discards) && bound != 0 &&

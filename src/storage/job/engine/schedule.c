@@ -39,9 +39,8 @@ static void relieve_full(struct rf_jobs *jobs, struct rf_part *part)
 /* The marks may have passed files that were kept beside a volatile engine. */
 static void release_files(struct rf_jobs *jobs, struct rf_part *part)
 {
-    struct rf_pick pick;
     if (!part->engine.drained && rf_instance_is_volatile(part->instance) &&
-        rf_pick_moved(part, jobs->place, &pick)) {
+        rf_pick_has_moved(part, jobs->place)) {
         part->engine.drained = true;
         rf_jobs_files_changed(jobs, part);
     }

@@ -1,21 +1,26 @@
 /* Sweep: removes from an instance what a merge removes from files, and checks that no entry has vanished. One job takes one slice
  * of the rows, so that transfers need not wait for a whole pass. */
+#include "format/codec.h"
 #include "storage/engine/cursor.h"
 #include "storage/job/engine/engine_job.h"
 #include "storage/part/former.h"
 #include "storage/part/purge.h"
 
 #define SLICE_BYTES (8u << 20)
-#define SHARE 5u      /* a sweep is worth it when one row in so many is expected to go */
-#define REST_MS 5000u /* after a sweep; it doubles with each one that removes little */
+#define SHARE 5u                /* a sweep is worth it when one row in so many is expected to go */
+#define REST_MS 5000u           /* after a sweep; it doubles with each one that removes little */
+#define SWEPT_BYTES_PER_MS 256u /* per part */
 #define IDLE_SWEEPS_MAX 9u
 
 struct sweep {
-    struct rf_engine_job        job; /* its files are all of the part's */
+    struct rf_engine_job        job;
     struct rf_cursor            cursor;
     struct rf_compaction_filter filter;
     struct rf_engine_batch      batch;
     bool                        cleans_up, ended_pass;
+    /* Memtables or files have each dead row of the instance, so the sweep erases those. New markers go to the memtable first. */
+    bool          evicts;
+    struct rf_buf markers; /* token and row of each */
 };
 
 /* ---- Steps -------------------------------------------------------------------------------- */
@@ -42,6 +47,13 @@ static struct rf_result sweep_row(struct sweep *self)
     struct rf_row_entry        left = *present;
     struct rf_pass            *pass = &self->batch.next.pass;
     RF_TRY(rf_compaction_filter_row(&self->filter, present->token, &row));
+    if (self->evicts && row != NULL && rf_row_is_valueless(&present->row)) {
+        row = NULL;
+    } else if (self->evicts && row != NULL && rf_row_is_valueless(row)) {
+        rf_put_u64(&self->markers, present->token);
+        rf_row_encode(&self->markers, row);
+        RF_TRY(rf_result(self->markers.failed ? RF_NO_MEMORY : RF_OK));
+    }
     if (row != &present->row) {
         left.row = row == NULL ? (struct rf_row){0} : *row;
         RF_TRY(rf_engine_batch_replace(&self->batch, present, &left));
@@ -104,6 +116,11 @@ static struct rf_result step(struct rf_job *job)
 
 /* ---- When it is due ----------------------------------------------------------------------- */
 
+static bool evicts(const struct rf_part *part)
+{
+    return rf_instance_is_volatile(part->instance) && !part->engine.has_only_copy;
+}
+
 /* Estimates how many rows a sweep would remove or turn into markers, as for a file with the same counts. */
 static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
 {
@@ -117,7 +134,9 @@ static uint64_t count_removable(const struct rf_part *part, uint64_t wall_ms)
                                      .min_expiry_ms = stats->min_expiry_ms,
                                      .max_expiry_ms = stats->max_expiry_ms};
     uint64_t                 dead = 0;
-    if (stats->dead != 0 && !rf_losses_keep_dead(&part->losses, 0, UINT64_MAX)) {
+    if (evicts(part)) {
+        dead = stats->dead;
+    } else if (stats->dead != 0 && !rf_losses_keep_dead(&part->losses, 0, UINT64_MAX)) {
         enum rf_settling what =
             rf_policy_may_have_siblings(policy) ? RF_SETTLING_HINTS : RF_SETTLING_READS;
         uint64_t settled = rf_marks_settled(part->marks, what, (struct rf_span){0, UINT64_MAX});
@@ -178,10 +197,34 @@ static bool is_due(const struct rf_jobs *jobs, struct rf_part *part)
         return false;
     }
     part->engine.sweep_at_ms = now_ms + RF_ENGINE_RETRY_MS; /* the estimate passes all ranges */
-    return is_worth_it(part, jobs->place->confirmed_ms);
+    /* The estimate assumes evenly spread expiry times. Whatever they are, a sweep follows after a time in proportion to its cost. */
+    bool may_have_expired =
+        meta->state.stats.expiring != 0 &&
+        meta->state.stats.min_expiry_ms <= jobs->place->confirmed_ms &&
+        wall_ms >= meta->state.swept_ms + meta->state.stats.bytes / SWEPT_BYTES_PER_MS;
+    return may_have_expired || is_worth_it(part, jobs->place->confirmed_ms);
 }
 
 /* ---- Begin and end ------------------------------------------------------------------------ */
+
+/* They need no log: a crash takes the instance too, and its loss covers their versions. */
+static void keep_markers(struct rf_jobs *jobs, struct rf_part *part, struct rf_slice markers)
+{
+    while (markers.size != 0) {
+        struct rf_reader reader = rf_reader(markers);
+        uint64_t         token = rf_get_u64(&reader);
+        struct rf_row    row;
+        markers = reader.rest;
+        if (!rf_ok(rf_row_decode(&markers, &row)) ||
+            !rf_ok(rf_part_put_marker(jobs->tables, part, token, &row,
+                                      rf_wal_next_seq(jobs->log->wal) - 1))) {
+            part->engine.has_only_copy = true;
+            return;
+        }
+    }
+    rf_instance_note_drop(part->instance); /* reads under way do not see these rows */
+    rf_jobs_check_limits(jobs, part->table);
+}
 
 static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result)
 {
@@ -194,6 +237,10 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
     }
     if (part->instance != self->job.instance) {
         return;
+    }
+    if (self->markers.size != 0 &&
+        !self->markers.failed) { /* also if it is not known whether the batch was written */
+        keep_markers(jobs, part, rf_buf_slice(&self->markers));
     }
     if (!rf_ok(result)) {
         bool of_reading = self->cursor.error.rc != RF_OK;
@@ -212,7 +259,9 @@ static void end(struct rf_jobs *jobs, struct rf_job *job, struct rf_result resul
         if (engine->sweep == RF_SWEEP_RUNNING) {
             end_for_operator(jobs, part);
         }
-        engine->idle_sweeps = !is_worth_it(part, job->wall_ms)        ? 0
+        engine->idle_sweeps = (evicts(part) && self->job.instance->meta.state.stats.dead != 0) ||
+                                      !is_worth_it(part, job->wall_ms)
+                                  ? 0
                               : engine->idle_sweeps < IDLE_SWEEPS_MAX ? engine->idle_sweeps + 1
                                                                       : IDLE_SWEEPS_MAX;
     }
@@ -224,6 +273,7 @@ static void fini(struct rf_job *job)
     rf_cursor_fini(&self->cursor);
     rf_compaction_filter_fini(&self->filter);
     rf_engine_batch_fini(&self->batch);
+    rf_buf_fini(&self->markers);
 }
 
 const struct rf_job_ops rf_sweep_ops = {.name = "sweep", .step = step, .end = end, .fini = fini};
@@ -248,15 +298,13 @@ struct rf_job *rf_sweep_begin(struct rf_jobs *jobs, struct rf_part *part)
     }
     struct sweep   *self = (struct sweep *)job->engine;
     struct rf_pass *pass = &self->batch.next.pass;
-    for (uint32_t i = 0; i < part->n_files; i++) {
-        rf_engine_job_hold(&self->job, part->files[i]);
-    }
     rf_cursor_init(&self->cursor, part->instance, UINT64_MAX, 0);
     rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
-    if (!rf_compaction_filter_init(&self->filter, jobs, part, self->job.files, true)) {
+    if (!rf_compaction_filter_init(&self->filter, jobs, part, NULL, 0, true)) {
         rf_engine_job_cancel(job);
         return NULL;
     }
+    self->evicts = evicts(part);
     self->cleans_up = self->filter.drops_former =
         rf_former_known(part) && self->filter.marks != NULL;
     uint64_t layout = self->cleans_up ? part->former.layout : 0;

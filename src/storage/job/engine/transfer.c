@@ -8,15 +8,17 @@
 #define FILES_MAX 64u /* of one drain */
 
 struct transfer {
-    struct rf_engine_job   job;      /* its files are the sources of a drain */
-    struct rf_memtable    *memtable; /* one reference; NULL: it is a drain */
-    struct rf_merge_rows   merge;
-    struct rf_engine_batch batch;
-    struct rf_buf          present;
-    bool                   only_shrinks; /* the engine is full, and gets only rows that make room */
-    struct rf_marks       *marks;        /* NULL: the node's ranges are not known */
-    struct rf_span         owned;        /* the range of the last row */
-    uint64_t               n_moved, n_long, n_left;
+    struct rf_engine_job        job;      /* its files are the sources of a drain */
+    struct rf_memtable         *memtable; /* one reference; NULL: it is a drain */
+    struct rf_merge_rows        merge;
+    struct rf_engine_batch      batch;
+    struct rf_buf               present;
+    bool                        is_volatile;
+    struct rf_compaction_filter others; /* for a volatile instance: the part's files */
+    bool             only_shrinks;      /* the engine is full, and gets only rows that make room */
+    struct rf_marks *marks;             /* NULL: the node's ranges are not known */
+    struct rf_span   owned;             /* the range of the last row */
+    uint64_t         n_moved, n_staying, n_left;
 };
 
 /* ---- Steps -------------------------------------------------------------------------------- */
@@ -39,7 +41,7 @@ static struct rf_result start(struct transfer *self)
         rf_merge_rows_add_memtable(&self->merge, self->memtable, 0, rf_slice(NULL, 0));
     }
     for (uint32_t i = 0; i < self->job.n_files; i++) {
-        RF_TRY(rf_merge_rows_add_whole_sst(&self->merge, self->job.files[i]->sst));
+        rf_merge_rows_add_whole_sst(&self->merge, self->job.files[i]->sst);
     }
     return rf_merge_rows_start(&self->merge);
 }
@@ -53,6 +55,23 @@ static void note_owner(struct transfer *self, uint64_t token)
     }
 }
 
+/* A dead row may be purged from a drained file without a look at the volatile instance. So no older value may enter that. */
+static struct rf_result is_deleted_in_file(struct transfer *self, uint64_t token,
+                                           const struct rf_row *row, bool *ret_is_deleted)
+{
+    for (uint32_t i = 0; i < self->others.n_files && !*ret_is_deleted; i++) {
+        struct rf_row other;
+        if (rf_sst_info(self->others.files[i]->sst)->max_dead_hlc < row->version.hlc) {
+            continue;
+        }
+        struct rf_result found = rf_compaction_filter_find(&self->others, i, token, row, &other);
+        RF_TRY(found.rc == RF_NOT_FOUND || found.rc == RF_CORRUPT ? rf_result(RF_OK) : found);
+        *ret_is_deleted =
+            rf_ok(found) && rf_row_is_valueless(&other) && rf_row_replaces(&other, row);
+    }
+    return rf_result(RF_OK);
+}
+
 /* Joins the row with the present entry, which may be newer: it may have come while this row waited in a file. */
 static struct rf_result move_row(struct transfer *self, uint64_t token, const struct rf_row *row)
 {
@@ -60,6 +79,13 @@ static struct rf_result move_row(struct transfer *self, uint64_t token, const st
     struct rf_row_entry present, joined = {.token = token};
     RF_TRY(rf_instance_get(self->job.instance, rf_entry_key(token, row->key, key), false,
                            &self->present, &present, &self->batch.error));
+    bool stays = self->is_volatile && rf_row_is_valueless(row), is_deleted = false;
+    self->n_staying += stays;
+    self->n_moved += !stays;
+    RF_TRY(stays ? rf_result(RF_OK) : is_deleted_in_file(self, token, row, &is_deleted));
+    if (is_deleted || (stays && !rf_row_exists(&present.row))) {
+        return rf_result(RF_OK);
+    }
     RF_TRY(rf_row_join(&present.row, row, &joined.row));
     struct rf_result result = rf_result(RF_OK);
     bool             is_new = joined.row.key.data != present.row.key.data;
@@ -70,7 +96,6 @@ static struct rf_result move_row(struct transfer *self, uint64_t token, const st
         note_owner(self, token);
         result = rf_engine_batch_replace(&self->batch, &present, &joined);
     }
-    self->n_moved++;
     rf_blob_drop(joined.row.blob);
     return result;
 }
@@ -102,7 +127,7 @@ static struct rf_result step(struct rf_job *job)
         if (rf_instance_fits(self->job.instance, self->merge.row->key)) {
             RF_TRY(move_row(self, self->merge.token, self->merge.row));
         } else {
-            self->n_long++;
+            self->n_staying++;
         }
         RF_TRY(rf_merge_rows_next(&self->merge));
     }
@@ -118,7 +143,7 @@ static enum rf_moved outcome_of(const struct transfer *self, struct rf_result re
         return lacks_space && self->only_shrinks ? RF_MOVED_SOME : RF_MOVED_NONE;
     }
     return self->n_left != 0                              ? RF_MOVED_SOME
-           : self->n_long == 0                            ? RF_MOVED_ALL
+           : self->n_staying == 0                         ? RF_MOVED_ALL
            : self->n_moved == 0 && self->memtable == NULL ? RF_MOVED_NEVER
                                                           : RF_MOVED_SHORT_KEYS;
 }
@@ -165,6 +190,7 @@ static void fini(struct rf_job *job)
     rf_memtable_free(self->memtable);
     rf_engine_batch_fini(&self->batch);
     rf_buf_fini(&self->present);
+    rf_compaction_filter_fini(&self->others);
     rf_marks_free(self->marks);
 }
 
@@ -182,6 +208,11 @@ static struct rf_job *new_transfer(struct rf_jobs *jobs, struct rf_part *part)
     struct transfer          *self = (struct transfer *)job->engine;
     struct rf_instance_state *state = &self->batch.next.state;
     rf_engine_batch_init(&self->batch, part->instance, rf_has_groups(&part->table->policy.groups));
+    self->is_volatile = rf_instance_is_volatile(part->instance);
+    if (self->is_volatile && !rf_compaction_filter_init(&self->others, jobs, part, NULL, 0, true)) {
+        rf_engine_job_cancel(job);
+        return NULL;
+    }
     self->marks = rf_former_known(part) ? rf_marks_copy(part->marks) : NULL;
     self->owned = (struct rf_span){1, 0}; /* none */
     if (state->stats.rows == 0) {         /* as if it was swept just now */

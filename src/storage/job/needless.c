@@ -1,0 +1,70 @@
+#include "storage/job/needless.h"
+
+#include "storage/part/purge.h"
+
+/* Does a loss overlap the file's tokens? Then the file's dead rows must stay. The rule is that of the merge itself: a strategy would pick
+ * a file without end if its rows counted as purgeable and stayed. */
+static bool has_losses(const struct rf_part *part, const struct rf_sst_info *info)
+{
+    return rf_losses_keep_dead(&part->losses, info->first_token, info->last_token);
+}
+
+/* May a memtable, another file or the instance have a row that one of this file hides? @param below the newest version of these rows
+ * @param immortal only files with values that never expire count. */
+static bool hides_older(const struct rf_part *part, const struct rf_sst_info *info, uint64_t below,
+                        bool immortal)
+{
+    if (rf_part_memory_min_hlc(part, true) <= below) {
+        return true;
+    }
+    for (uint32_t i = 0; i < part->n_files; i++) {
+        const struct rf_sst_info *other = rf_sst_info(part->files[i]->sst);
+        if (other == info && part->instance != NULL && part->files[i]->moved != RF_MOVED_NEVER) {
+            return true;
+        }
+        if (other != info && (!immortal || rf_purge_immortal_rows(other) != 0) &&
+            other->min_hlc <= below && other->first_token <= info->last_token &&
+            other->last_token >= info->first_token) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the version up to which all owners have the file's dead rows, so that they may go; 0: none. With siblings it
+ * is always 0: another file may hold an old value beside a newer one, so merges decide row by row.
+ * A file may have rows with siblings although `siblings` is false, if the table kept siblings earlier.
+ * So this function always uses the longer wait that such rows need (RF_SETTLING_HINTS). */
+static uint64_t floor_of(const struct rf_part *part, const struct rf_sst_info *info)
+{
+    struct rf_span span = {info->first_token, info->last_token};
+    uint64_t       floor = rf_purge_floor(&part->table->policy,
+                                          rf_marks_settled(part->marks, RF_SETTLING_HINTS, span));
+    uint64_t       below = floor < info->max_hlc ? floor : info->max_hlc;
+    bool           siblings = rf_policy_may_have_siblings(&part->table->policy);
+    return floor != 0 && !siblings && !hides_older(part, info, below, false) ? floor : 0;
+}
+
+bool rf_needless_file(const struct rf_part *part, const struct rf_sst_info *info, uint64_t wall_ms)
+{
+    if (part->table->policy.dropped || rf_purge_immortal_rows(info) != 0 ||
+        has_losses(part, info)) {
+        return part->table->policy.dropped;
+    }
+    return (rf_purge_file(&part->table->policy, info, wall_ms) &&
+            !hides_older(part, info, info->max_hlc, true)) ||
+           rf_purge_settled_file(info, floor_of(part, info), wall_ms);
+}
+
+uint64_t rf_needless_rows(const struct rf_part *part, const struct rf_sst_info *info,
+                          uint64_t wall_ms)
+{
+    if (info->tombstones == 0 || has_losses(part, info)) {
+        return 0;
+    }
+    uint64_t settled = rf_purge_settled_rows(info, floor_of(part, info));
+    uint64_t expired = hides_older(part, info, info->max_hlc, true)
+                           ? 0
+                           : rf_purge_purgeable_rows(&part->table->policy, info, wall_ms);
+    return settled > expired ? settled : expired;
+}

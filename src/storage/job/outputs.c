@@ -1,0 +1,117 @@
+#include "storage/job/outputs.h"
+
+#include "base/mem.h"
+#include "storage/job/job.h"
+
+bool rf_outputs_init(struct rf_outputs *outputs, const struct rf_home *home,
+                     struct rf_partition *partition, uint64_t bytes, uint32_t files_max)
+{
+    /* Two consecutive files together exceed file_max. The last file takes whatever is left. */
+    uint64_t n = bytes / outputs->file_max * 2 + 3;
+    n += outputs->split == 0 ? 0 : bytes / outputs->split;
+    outputs->home = home;
+    outputs->partition = partition;
+    outputs->cap = n < files_max ? (uint32_t)n : files_max;
+    outputs->files = RF_NEW_ARRAY(struct rf_data_file *, outputs->cap);
+    return outputs->files != NULL;
+}
+
+void rf_outputs_fini(struct rf_outputs *outputs)
+{
+    rf_sst_writer_free(outputs->writer);
+    while (outputs->n != 0) {
+        rf_data_file_drop(outputs->files[--outputs->n]);
+    }
+    rf_mem_free((void *)outputs->files);
+}
+
+void rf_outputs_discard(struct rf_outputs *outputs, struct rf_jobs *jobs)
+{
+    while (outputs->n != 0) {
+        rf_trim_add(jobs, outputs->partition, outputs->files[--outputs->n]->number);
+        rf_data_file_drop(outputs->files[outputs->n]);
+    }
+    if (outputs->writing != 0) {
+        rf_trim_add(jobs, outputs->partition, outputs->writing);
+    }
+}
+
+static struct rf_result begin_file(struct rf_outputs *outputs)
+{
+    char                          path[RF_MANIFEST_PATH];
+    const struct rf_table_policy *policy = outputs->policy;
+    struct rf_manifest           *manifest = &outputs->partition->manifest;
+    outputs->writing = outputs->number != 0 ? outputs->number++ : manifest->next_file++;
+    rf_assert(outputs->writing >> 48 == outputs->partition->number);
+    if (outputs->run == 0 || (outputs->split != 0 && outputs->run_bytes >= outputs->run_max)) {
+        outputs->run = outputs->home->identity.node ^ outputs->writing;
+        outputs->run_bytes = 0;
+    }
+    struct rf_sst_options options = {
+        .file = outputs->writing,
+        .table = policy->id,
+        .partition = outputs->partition->number,
+        .level = outputs->level,
+        .codec = policy->codec,
+        .bloom_bits_per_key = policy->bloom_bits_per_key,
+        .bloom_seed = outputs->run,
+        .token_seed = atomic_load(&outputs->home->token_seed),
+        /* Also without groups, where it changes nothing: recovery does not know the policy. The record of an idempotency key has
+         * the token of its item, so those of a busy item or group fill many blocks. */
+        .separates = !rf_table_traits(policy->id)->own || policy->id == RF_TABLE_IDEMPOTENCY,
+        .grouped = rf_has_groups(&policy->groups),
+        .uncached = outputs->uncached};
+    rf_manifest_sst_path(manifest, options.file, path);
+    return rf_sst_writer_new(outputs->home->config.fs, path, &options, &outputs->writer);
+}
+
+struct rf_result rf_outputs_finish(struct rf_outputs *outputs)
+{
+    char               path[RF_MANIFEST_PATH];
+    struct rf_sst     *sst = NULL;
+    struct rf_sst_info info;
+    if (outputs->writer == NULL) {
+        return rf_result(RF_OK);
+    }
+    rf_assert(outputs->n < outputs->cap);
+    RF_TRY(rf_sst_writer_finish(outputs->writer, &info));
+    rf_manifest_sst_path(&outputs->partition->manifest, info.file, path);
+    RF_TRY(rf_sst_open(outputs->home->config.fs, path, info.file, &sst));
+    struct rf_data_file *file = rf_data_file_new(sst);
+    if (file == NULL) {
+        rf_sst_close(sst);
+        return rf_result(RF_NO_MEMORY);
+    }
+    rf_sst_share_descriptor(sst, outputs->home->open_files);
+    outputs->files[outputs->n++] = file;
+    outputs->bytes += info.file_size;
+    outputs->run_bytes += info.file_size;
+    rf_sst_writer_free(outputs->writer);
+    outputs->writer = NULL;
+    outputs->writing = 0;
+    return rf_result(RF_OK);
+}
+
+bool rf_outputs_is_full(const struct rf_outputs *outputs, uint64_t token, const struct rf_row *row)
+{
+    /* Files that share a token would overlap, and so belong to different runs. */
+    return outputs->writer != NULL && token != outputs->last_token &&
+           outputs->n + 1 < outputs->cap &&
+           (rf_sst_writer_bytes_with(outputs->writer, row) > outputs->file_max ||
+            (outputs->split != 0 && rf_sst_writer_bytes(outputs->writer) >= outputs->split));
+}
+
+struct rf_result rf_outputs_add(struct rf_outputs *outputs, uint64_t token,
+                                const struct rf_row *row)
+{
+    if (outputs->writer == NULL) {
+        RF_TRY(begin_file(outputs));
+    }
+    outputs->last_token = token;
+    return rf_sst_writer_add(outputs->writer, token, row);
+}
+
+uint64_t rf_outputs_written(const struct rf_outputs *outputs)
+{
+    return outputs->bytes + (outputs->writer == NULL ? 0 : rf_sst_writer_bytes(outputs->writer));
+}

@@ -1,0 +1,51 @@
+/* A run is a sequence of SSTables that do not overlap, written by one flush or compaction. Compaction strategies see runs, not files.
+ * Thread: owner. */
+#ifndef RF_STORAGE_PART_RUNS_H
+#define RF_STORAGE_PART_RUNS_H
+
+#include "storage/part/part.h"
+
+/* The files of a run share the seed of their Bloom filters. It is in the footer, so it survives snapshots and lost manifests. */
+static inline uint64_t rf_run_id(const struct rf_data_file *file)
+{
+    return rf_sst_info(file->sst)->bloom_seed;
+}
+
+/* Does `file` continue the run of `before`? One with the same id that overlaps it is a duplicate that recovery has adopted. */
+static inline bool rf_run_continues(const struct rf_data_file *before,
+                                    const struct rf_data_file *file)
+{
+    return rf_run_id(before) == rf_run_id(file) &&
+           rf_sst_info(before->sst)->last_token < rf_sst_info(file->sst)->first_token;
+}
+
+struct rf_file_run {
+    struct rf_data_file *const *files; /* in token order */
+    uint32_t                    n;
+    uint64_t                    bytes;
+    bool                        is_reserved; /* for the caller; starts as false */
+};
+
+struct rf_runs {
+    struct rf_file_run   *list; /* newest first */
+    uint32_t              n;
+    struct rf_data_file **files;
+};
+
+/* Groups the part's present files. False without memory; call `fini` in both cases. */
+bool rf_runs_init(struct rf_runs *runs, const struct rf_part *part);
+void rf_runs_fini(struct rf_runs *runs);
+
+static inline bool rf_runs_overlap(const struct rf_file_run *a, const struct rf_file_run *b)
+{
+    return rf_sst_info(a->files[0]->sst)->first_token <=
+               rf_sst_info(b->files[b->n - 1]->sst)->last_token &&
+           rf_sst_info(b->files[0]->sst)->first_token <=
+               rf_sst_info(a->files[a->n - 1]->sst)->last_token;
+}
+
+/* The size at which the part's files end: storage.file_max, unless the part would get too many. UINT64_MAX: no limit. */
+uint64_t rf_part_file_max(const struct rf_part *part, const struct rf_home *home);
+uint64_t rf_part_file_bytes(const struct rf_part *part);
+
+#endif
