@@ -4,11 +4,9 @@ package ringfort
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -20,6 +18,8 @@ const (
 	ReturnsNew  Returns = "new"
 	ReturnsOld  Returns = "old"
 	ReturnsNone Returns = "none"
+	// ReturnsNumber is only the result of an "incr" that ends the patch.
+	ReturnsNumber Returns = "number"
 )
 
 // PatchOptions are those of Patch.
@@ -100,35 +100,11 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOp
 	}
 	o := orZero(options)
 	value, err := c.patch(ctx, key, marshal([]operation{{"incr", o.Path, by, o.Min, o.Max}}),
-		PatchOptions{TTL: o.TTL, NewTTL: o.NewTTL, IdempotencyKey: o.IdempotencyKey})
+		PatchOptions{TTL: o.TTL, NewTTL: o.NewTTL, Returns: ReturnsNumber, IdempotencyKey: o.IdempotencyKey})
 	if err != nil {
 		return 0, err
 	}
-	return numberAt(value, o.Path)
-}
-
-// numberAt follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended.
-func numberAt(document []byte, pointer string) (int64, error) {
-	var value any
-	if err := decodeExactly(document, &value); err != nil {
-		return 0, err
-	}
-	for _, name := range strings.Split(pointer, "/")[1:] {
-		switch parent := value.(type) {
-		case map[string]any:
-			value = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(name)]
-		case []any:
-			index, err := strconv.Atoi(name)
-			if err != nil {
-				index = len(parent) - 1
-			}
-			if index >= 0 && index < len(parent) {
-				value = parent[index]
-			}
-		}
-	}
-	number, _ := value.(json.Number)
-	return number.Int64()
+	return strconv.ParseInt(string(value), 10, 64)
 }
 
 // Touch gives the item a new time to live, and keeps its value. Without an item the error is ErrNotFound.

@@ -189,7 +189,7 @@ export class Client {
   update(key: Key, change: (value: Bytes | null) => Value | Promise<Value>, options?: { table?: string; ttl?: number; tries?: number; signal?: Signal }): Promise<Item>;
   /** Changes the item atomically, and returns its new value; null if it has none. Throws Refused if the patch does not fit the value.
    * Text and bytes are sent as they are. All tries of a call take effect once. */
-  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; ifExists?: boolean; returns?: "new" | "old" | "none" }): Promise<Bytes | null>;
+  patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; ifExists?: boolean; returns?: "new" | "old" | "none" | "number" }): Promise<Bytes | null>;
   /** Adds to the number at `path` atomically; a missing one counts as 0. Throws Refused if the result would be below `min` or above `max`.
    * Nodes count with 64 bits. A result beyond Number.MAX_SAFE_INTEGER throws RF-NUMBER-INEXACT, with the writeOutcome "applied". */
   incr(key: Key, by?: number | bigint, options?: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint; bigint?: false }): Promise<number>;

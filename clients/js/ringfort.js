@@ -163,12 +163,6 @@ function integerOf(name, given) {
   return `"${name === "by" ? "value" : name}":${given}`;
 }
 
-/** Follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended. */
-function memberOf(whole, pointer) {
-  const step = (value, name) => (Array.isArray(value) && name === "-" ? value.at(-1) : value[name.replaceAll("~1", "/").replaceAll("~0", "~")]);
-  return pointer.split("/").slice(1).reduce(step, whole);
-}
-
 /** URLSearchParams would replace the bytes of a key that are not UTF-8. */
 function queryOf(params) {
   const escape = (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
@@ -570,8 +564,8 @@ export class Client {
     // A mistyped bound would oversell.
     if (Object.keys(others).length !== 0) throw new TypeError(printable(`incr has no option "${Object.keys(others)[0]}"`));
     const numbers = Object.entries({ by, min, max }).filter(([, given]) => given !== undefined).map(([name, given]) => integerOf(name, given));
-    const value = await this.patch(key, `[{"op":"incr","path":${JSON.stringify(path)},${numbers.join()}}]`, { table, ttl, newTtl, idempotencyKey, signal });
-    const number = memberOf(parseJson(String(value), BigInt), path);
+    const value = await this.patch(key, `[{"op":"incr","path":${JSON.stringify(path)},${numbers.join()}}]`, { table, ttl, newTtl, returns: "number", idempotencyKey, signal });
+    const number = parseJson(String(value), BigInt);
     return flagOf(bigint) ? BigInt(number) : typeof number === "bigint" ? refuseInexact(number, "applied") : number;
   }
 

@@ -105,6 +105,20 @@ static void end_fold(struct rf_fold_queue *queue, const struct rf_reply *reply)
     }
 }
 
+static bool find_completion(struct rf_patch *patch, struct rf_slice list,
+                            struct rf_completion *ret_answer, struct rf_row *ret_row)
+{
+    struct rf_idem key = patch->request.idem;
+    if (!has_key(patch) || !rf_completions_find(list, &key, ret_answer, ret_row)) {
+        return false;
+    }
+    if (ret_answer->rc == RF_IDEMPOTENCY_CONFLICT && patch->has_alias) {
+        memcpy(key.body, patch->alias_body, RF_IDEM_HASH);
+        patch->is_answer_of_alias = rf_completions_find(list, &key, ret_answer, ret_row);
+    }
+    return true;
+}
+
 /* The write has lost. Requests that other tries have completed get that outcome, and the others will run anew. */
 static void end_completed(struct rf_fold_queue *queue, const struct rf_row *completions)
 {
@@ -113,8 +127,7 @@ static void end_completed(struct rf_fold_queue *queue, const struct rf_row *comp
         struct rf_patch     *patch = before == NULL ? queue->first : before->next;
         struct rf_reply      reply = {.rc = RF_OK, .replayed = true};
         struct rf_completion answer;
-        if (has_key(patch) &&
-            rf_completions_find(completions->value, &patch->request.idem, &answer, &reply.row)) {
+        if (find_completion(patch, completions->value, &answer, &reply.row)) {
             rf_patch_answer(patch, answer, completions->blob);
             end_patch(queue, before, reply);
         } else {

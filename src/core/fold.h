@@ -23,12 +23,16 @@ struct rf_patch {
     struct rf_client_op request;
     /* `request` is a PUT or DELETE, and `apply` only checks its condition. Its answer has a version, so no other change shares its write. */
     bool is_write;
+    /* The content hash of a request that makes the same change, but has another form of response. Its completion also ends this patch. */
+    bool    has_alias;
+    uint8_t alias_body[RF_IDEM_HASH];
     /* Runs the patch, again after each conflict. It calls rf_patch_answer, and returns whether it changes the item. */
     bool (*apply)(struct rf_patch *patch, struct rf_folded *item);
     /* The result. With reply.rc RF_OK, `answer` has the outcome, and reply.row the version of the write. Else this try has failed. */
     struct rf_reply      reply;
     struct rf_completion answer;
-    struct rf_blob      *blob; /* of answer.value; the host drops it */
+    struct rf_blob      *blob;               /* of answer.value; the host drops it */
+    bool                 is_answer_of_alias; /* the host must convert answer.value */
     /* Private to fold.c. */
     struct rf_patch *next;
     uint64_t         since_us;

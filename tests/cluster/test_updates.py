@@ -105,7 +105,7 @@ def test_refusals(four):
             (patch(node, "k", ttl=5, table="carts"), 400, "keeps siblings"),
             (patch(node, "k", COUNT, timestamp=1), 400, "unknown parameter 'timestamp'"),
             (patch(node, "k", COUNT, headers={"Idempotency-Key": "1", "Ringfort-Stamp": "1"}), 400, "Ringfort-Stamp"),
-            (patch(node, "k", COUNT, **{"return": "all"}), 422, "'new', 'old' or 'none'"),
+            (patch(node, "k", COUNT, **{"return": "all"}), 422, "'new', 'old', 'none' or 'number'"),
             (patch(node, "k", COUNT, table="none"), 404, "no table"),
             (patch(node, "k", data='{"stock": 1}'), 422, "array of operations"),
             (patch(node, "k", data=b" " * (128 << 10) + b"[]"), 413, "body"),

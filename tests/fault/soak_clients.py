@@ -1,5 +1,5 @@
 """`./dev soak clients`: the clients and the command line of the last release work with these nodes, and these work with its nodes,
-except that `changes` asks for a newer node than 0.3.0.
+except that `changes` asks for a newer node than 0.3.0, and `incr` is refused by nodes before 0.5.0.
 RINGFORT_OLD_BIN is build/release/bin within the sources of that release."""
 import json
 import os
@@ -22,6 +22,11 @@ def serves_feed(cluster):
     return release_of(cluster.programs) != "0.3.0"
 
 
+def serves_incr(sources, cluster):
+    """The present clients send `return=number`."""
+    return sources != ROOT or release_of(cluster.programs) not in ("0.3.0", "0.4.0")
+
+
 class DriverOf(Driver):
     """The driver and the client of a tree of sources."""
 
@@ -34,11 +39,16 @@ class DriverOf(Driver):
         self.name, self.n_taken = name, 0
 
 
-def check_items(store, node, key):
+def check_items(store, node, key, has_incr):
     assert store("get", key=key) is None and store("touch", key=key, ttl=600) is False
-    assert store("put", key=key, value="5") == "5" and store("incr", key=key, by=2) == 7 and store("touch", key=key, ttl=600) is True
-    refused = store.ask("incr", key=key, by=-8, min=0)
-    assert (refused["error"], refused["outcome"]) == ("RF-UPDATE-REFUSED", "not_applied"), refused
+    assert store("put", key=key, value="5") == "5" and store("touch", key=key, ttl=600) is True
+    if has_incr:
+        assert store("incr", key=key, by=2) == 7
+        refused = store.ask("incr", key=key, by=-8, min=0)
+        assert (refused["error"], refused["outcome"]) == ("RF-UPDATE-REFUSED", "not_applied"), refused
+    else:
+        refused = store.ask("incr", key=key, by=2)
+        assert (refused["error"], refused["outcome"]) == ("RF-INVALID-VALUE", "not_applied") and store("get", key=key) == "5", refused
     version = node.get(key, consistency="strong").json()["version"]
     assert store("put", key=key, value="8", if_version=version) == "8"
     refused = store.ask("put", key=key, value="9", if_version=version)
@@ -87,14 +97,17 @@ def lose_a_success(proxy):
 def check(sources, programs, cluster):
     def client(name, **more):
         return CliDriver(cluster, programs=programs, **more) if name == "cli" else DriverOf(sources, name, cluster, **more)
-    node = cluster.nodes[-1]
+    node, has_incr = cluster.nodes[-1], serves_incr(sources, cluster)
     until(lambda: "Ringfort-Time" in node.get("none").headers, "the nodes know each other's release")
     check_commands(programs, cluster)
     for name in (*CLIENTS, "cli"):
         with client(name) as store:
-            check_items(store, node, f"of-{name}")
+            check_items(store, node, f"of-{name}", has_incr)
             if name != "cli":
                 check_library(store, f"of-{name}", has_feed=serves_feed(cluster))
+        if not has_incr:
+            print(f"{name}: an increment is refused and changes nothing, and all other calls work", flush=True)
+            continue
         with Proxy(cluster) as proxy, client(name, urls=[proxy.url]) as store:
             lose_a_success(proxy)
             line = store.ask("incr", key=f"once-{name}", by=1)
@@ -104,7 +117,7 @@ def check(sources, programs, cluster):
     cluster.nodes[0].kill()
     for name in (*CLIENTS, "cli"):
         with client(name) as store:
-            check_items(store, node, f"later-{name}")
+            check_items(store, node, f"later-{name}", has_incr)
         print(f"{name}: it works without its first node", flush=True)
 
 

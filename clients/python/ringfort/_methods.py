@@ -95,13 +95,6 @@ def _table_path(name: str) -> str:
     return f"/admin/v1/tables/{urllib.parse.quote(name, safe='')}"
 
 
-def _member(value: Any, pointer: str) -> Any:
-    """Follows a JSON Pointer that a node has accepted. "-" is the element that the update has appended."""
-    for name in pointer.split("/")[1:]:
-        value = value[-1 if name == "-" else int(name)] if isinstance(value, list) else value[name.replace("~1", "/").replace("~0", "~")]
-    return value
-
-
 class _Listing:
     """What a listing asks for, and how far it has come."""
 
@@ -307,8 +300,8 @@ class _Methods:
 
     def _incr(self, table: Optional[str], key: Key, operation: dict[str, Any], ttl: Optional[Duration],
               new_ttl: Optional[Duration], own_key: Optional[str]) -> Steps[int]:
-        value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, {}, own_key)
-        return int(_member(json.loads(value or b""), operation["path"]))
+        value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, {}, own_key, "number")
+        return int(json.loads(value or b""))
 
     def _touch(self, table: Optional[str], key: Key, ttl: Duration) -> Steps[bool]:
         try:

@@ -134,7 +134,7 @@ class Client(_Methods):
             ttl: Replaces the item's expiry. Default: that stays.
             new_ttl: Only for an item that this call makes. Default: the table's.
             if_version: As for `put`, and so are `if_exists` and `idempotency_key`.
-            returns: "old" returns the value before, and "none" nothing.
+            returns: "old" returns the value before, "none" nothing, and "number" the result of an "incr" that ends the patch.
         """
         return self._run(self._apply(table, key, patch, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns), _deadline(deadline))
 

@@ -6,7 +6,6 @@
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
-#include "cli/items/plain.h"
 #include "cli/term/output.h"
 #include "format/row.h"
 #include "http/json.h"
@@ -52,7 +51,8 @@ static bool take_max(const char *text)
 static bool take_return(const char *text)
 {
     options.returns = text;
-    return strcmp(text, "new") == 0 || strcmp(text, "old") == 0 || strcmp(text, "none") == 0;
+    return strcmp(text, "new") == 0 || strcmp(text, "old") == 0 || strcmp(text, "none") == 0 ||
+           strcmp(text, "number") == 0;
 }
 
 static const struct rf_cli_option option_table[] = {
@@ -66,8 +66,9 @@ static const struct rf_cli_option option_table[] = {
      .seconds = &options.ttl_s, .max = RF_TTL_MAX_S},
     {"new-ttl", "SECONDS", "time to live of an item that this command makes",
      .seconds = &options.new_ttl_s, .max = RF_TTL_MAX_S},
-    {"return", "new|old|none", "the value that is printed; default new", .take = take_return,
-     .hint = "it takes new, old or none"},
+    {"return", "new|old|none|number",
+     "the value that is printed; number is the result of a final incr; default new",
+     .take = take_return, .hint = "it takes new, old, none or number"},
     {"raw", NULL, "print exactly the stored bytes, without a newline at the end",
      .flag = &options.raw},
     {"idempotency-key", "KEY", "a retry with the same key is the same write",
@@ -195,13 +196,11 @@ static int run_incr(struct rf_cli *cli)
     add_integer(&patch, "min", options.min);
     add_integer(&patch, "max", options.max);
     rf_buf_append_str(&patch, "}]");
+    options.returns = "number";
     int code = patch.failed ? RF_EXIT_FAILED : send_update(cli, rf_buf_slice(&patch), &result);
-    struct rf_slice number = rf_plain_follow(rf_buf_slice(&result.body), options.path);
-    if (code == RF_EXIT_OK && number.size != 0) {
-        printf(cli->json ? "{\"number\":%.*s}\n" : "%.*s\n", (int)number.size,
-               (const char *)number.data);
-    } else if (code == RF_EXIT_OK) { /* the table has an update of its own */
-        print_value(cli, &result);
+    if (code == RF_EXIT_OK) {
+        printf(cli->json ? "{\"number\":%.*s}\n" : "%.*s\n", (int)result.body.size,
+               (const char *)result.body.data);
     }
     rf_buf_fini(&patch);
     rf_buf_fini(&result.body);

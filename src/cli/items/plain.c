@@ -109,12 +109,6 @@ struct rf_slice rf_plain_find(struct rf_slice document, const char *pointer, boo
     return document;
 }
 
-struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer)
-{
-    struct rf_slice found = rf_plain_find(document, pointer, NULL);
-    return rf_reader_type(found) == RF_JSON_NUMBER ? found : rf_slice(NULL, 0);
-}
-
 /* ---- Export ---- */
 
 /* As the member `value`, a string would be base64 and null no value. An import keeps no white space around a value, and no line ends. */

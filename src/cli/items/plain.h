@@ -15,8 +15,6 @@ void rf_plain_append(struct rf_slice value, struct rf_buf *to);
 struct rf_slice rf_plain_member(struct rf_slice object, const char *name, bool *is_twice);
 /* The same for the value to which a JSON Pointer leads; "-" is an array's last element. */
 struct rf_slice rf_plain_find(struct rf_slice document, const char *pointer, bool *is_twice);
-/* That value, if it is a number. */
-struct rf_slice rf_plain_follow(struct rf_slice document, const char *pointer);
 /* Prints an item of a listing as a line, and returns its size.
  * @param readable values that are JSON or text are printed as such, so that an import stores the same bytes */
 size_t rf_plain_print(struct rf_slice item, bool readable);

@@ -24,8 +24,9 @@ static const struct rf_field fields[] = {
      "Seconds until the item expires; a text such as `1h30m` is accepted, too. Default: the table's `ttl`."},
     {"new_ttl", SECONDS,
      "As `ttl`, but only for an item that the update makes. Default: the table's `ttl`."},
-    {"return", "{\"type\":\"string\",\"enum\":[\"new\",\"old\",\"none\"]}",
-     "The value that the answer has. Default: `new`; without a body, `none`."},
+    {"return", "{\"type\":\"string\",\"enum\":[\"new\",\"old\",\"none\",\"number\"]}",
+     "The value in the response. `number` is only the result of the patch's `incr`, which must be its only `incr` and its last operation. "
+     "Default: `new`; without a body, `none`."},
     {"consistency", "{\"type\":\"string\",\"enum\":[\"eventual\",\"strong\"]}",
      "`strong` sees every write that was acknowledged before; `eventual` asks one replica. Default: "
      "the table's `default_consistency`."},

@@ -194,11 +194,12 @@ static void take_new_ttl(struct rf_item_request *item, const struct written *val
 
 static void take_return(struct rf_item_request *item, const struct written *value)
 {
-    item->returns = rf_slice_is(value->text, "old")    ? RF_RETURN_OLD
-                    : rf_slice_is(value->text, "none") ? RF_RETURN_NONE
-                                                       : RF_RETURN_NEW;
+    item->returns = rf_slice_is(value->text, "old")      ? RF_RETURN_OLD
+                    : rf_slice_is(value->text, "none")   ? RF_RETURN_NONE
+                    : rf_slice_is(value->text, "number") ? RF_RETURN_NUMBER
+                                                         : RF_RETURN_NEW;
     if (item->returns == RF_RETURN_NEW && !rf_slice_is(value->text, "new")) {
-        rf_item_error(item, "return", "must be 'new', 'old' or 'none'");
+        rf_item_error(item, "return", "must be 'new', 'old', 'none' or 'number'");
     }
 }
 

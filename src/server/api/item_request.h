@@ -31,8 +31,8 @@ enum rf_item_field {
     RF_FIELD_RETURN,
 };
 
-/* The value that the answer to an update has. */
-enum rf_item_return { RF_RETURN_NEW, RF_RETURN_OLD, RF_RETURN_NONE };
+/* The value that the response to an update has. The numbers are part of the hash in completion records, so they must not change. */
+enum rf_item_return { RF_RETURN_NEW, RF_RETURN_OLD, RF_RETURN_NONE, RF_RETURN_NUMBER };
 
 /* Collects the problems of a request, so that one answer can name them together. */
 struct rf_item_request {

@@ -170,7 +170,7 @@ static const struct rf_route list[] = {
      .id = "patchItem", .summary = "Update an item atomically",
      .text =
          "The body is a JSON Patch (RFC 6902), which may also have `incr`, `init` and `absent`; a merge patch (RFC 7396) with `application/merge-patch+json`; or what the `update` of the table's "
-         "own plugin takes. Without a body, only the expiry changes. The answer has the bytes of the new value, and no version. "
+         "own plugin takes. Without a body, only the expiry changes. The response has the bytes of the new value, or with `return=number` only the result of the `incr`, and no version. "
          "It is 204 when there is no value to return.",
      .query = "key! key_b64 table ttl:update new_ttl return",
      .headers = "If-Match If-None-Match Idempotency-Key", .body = JSON_PATCH, .example = SALE,

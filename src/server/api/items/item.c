@@ -105,6 +105,26 @@ static void check_siblings(const struct rf_exchange *exchange, const struct rf_t
     }
 }
 
+/* Is the header's media type this one (lower case), with or without parameters? */
+static bool is_media(struct rf_slice type, const char *media)
+{
+    size_t n = strlen(media);
+    for (size_t i = 0; i < n && type.size >= n; i++) {
+        uint8_t c = type.data[i];
+        if ((c >= 'A' && c <= 'Z' ? c + 32 : c) != media[i]) {
+            return false;
+        }
+    }
+    return type.size == n ||
+           (type.size > n && (type.data[n] == ';' || type.data[n] == ' ' || type.data[n] == '\t'));
+}
+
+static bool is_merge_patch(const struct rf_exchange *exchange)
+{
+    struct rf_slice type = rf_http_header(exchange->request, "content-type");
+    return type.data != NULL && is_media(type, "application/merge-patch+json");
+}
+
 static bool check_item(struct rf_item_op *op, struct rf_item_request *item,
                        const struct rf_table **ret_table)
 {
@@ -144,7 +164,8 @@ static bool check_item(struct rf_item_op *op, struct rf_item_request *item,
         return false;
     }
     if (item->update) {
-        return item->errors.size == 0 && rf_api_check_update(exchange, table, item);
+        return item->errors.size == 0 &&
+               rf_api_check_update(exchange, table, item, is_merge_patch(exchange));
     }
     if (table->keeps_siblings) {
         check_siblings(exchange, table, item);
@@ -155,20 +176,6 @@ static bool check_item(struct rf_item_op *op, struct rf_item_request *item,
         check_timestamp(exchange->host->base.server, table, item);
     }
     return item->rc == RF_OK && item->errors.size == 0;
-}
-
-/* Is the header's media type this one (lower case), with or without parameters? */
-static bool is_media(struct rf_slice type, const char *media)
-{
-    size_t n = strlen(media);
-    for (size_t i = 0; i < n && type.size >= n; i++) {
-        uint8_t c = type.data[i];
-        if ((c >= 'A' && c <= 'Z' ? c + 32 : c) != media[i]) {
-            return false;
-        }
-    }
-    return type.size == n ||
-           (type.size > n && (type.data[n] == ';' || type.data[n] == ' ' || type.data[n] == '\t'));
 }
 
 /* A body is JSON, also without a Content-Type, and with that of a form, which is what `curl -d` sends. */
@@ -318,9 +325,7 @@ static bool fill_op(struct rf_exchange *exchange, struct rf_item_op *op,
         add_key(exchange, &op->client, extras);
     }
     if (item->update || (exchange->precondition != NULL && op->client.versioning == RF_BY_KEY)) {
-        struct rf_slice type = rf_http_header(op->exchange->request, "content-type");
-        return rf_api_make_patch(
-            op, item, type.data != NULL && is_media(type, "application/merge-patch+json"));
+        return rf_api_make_patch(op, item, is_merge_patch(exchange));
     }
     return (read || exchange->precondition == NULL || rf_api_make_conditional(op)) &&
            (item->wait_ms == 0 || rf_api_make_watch(op, item));

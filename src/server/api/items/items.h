@@ -96,7 +96,7 @@ bool rf_api_watch_rests(struct rf_item_op *op, enum rf_rc rc, const char *tag, u
 bool rf_api_make_conditional(struct rf_item_op *op);
 /* patch.c: may the client update this table in this way? False: `item` has the problem. */
 bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_table *table,
-                         struct rf_item_request *item);
+                         struct rf_item_request *item, bool is_merge_patch);
 /* The operation goes through its item's queue: an update, or a write with a condition and a key. False: no memory. */
 bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item,
                        bool is_merge_patch);

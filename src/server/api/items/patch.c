@@ -9,6 +9,7 @@
 #include "format/codec.h"
 #include "plugins/call/conflict.h"
 #include "server/api/items/idempotency.h"
+#include "server/api/items/incr_number.h"
 #include "server/api/items/items.h"
 #include "server/http/access.h"
 #include "server/http/patch_queue.h"
@@ -135,6 +136,34 @@ static bool ask_plugin(struct call *call, const struct rf_folded *item,
     return true;
 }
 
+/* Runs before the item changes, so that an update without a number can still be refused. False: the call is refused. */
+static bool keep_number(struct call *call, const struct rf_folded *item,
+                        const struct rf_conflict_reply *reply)
+{
+    struct rf_patch *patch = &call->queued.patch;
+    struct rf_slice  number = rf_slice(NULL, 0);
+    struct rf_slice  value = reply->value != NULL ? rf_slice(reply->value->data, reply->value->size)
+                             : item->exists && !reply->removes ? item->value
+                                                               : rf_slice(NULL, 0);
+    enum rf_rc       rc = rf_incr_find_number(patch->request.row.value, value, &number).rc;
+    if (rc == RF_NOT_FOUND) {
+        return refuse(
+            call, RF_VALUE_REFUSED,
+            "the table's plugin leaves no number at the path of the incr; send the patch without return=number");
+    }
+    /* A copy, so that the waiting updates of a fold do not each hold a version of the item. */
+    struct rf_blob *blob = rc == RF_OK ? rf_blob_copy(number) : NULL;
+    if (blob == NULL) {
+        return refuse(call, RF_NO_MEMORY, NULL);
+    }
+    rf_patch_answer(patch,
+                    (struct rf_completion){
+                        .rc = RF_OK, .has_value = true, .value = rf_slice(blob->data, blob->size)},
+                    blob);
+    rf_blob_drop(blob);
+    return true;
+}
+
 /* An item keeps its expiry to the millisecond: with seconds rounded up, a busy one would never expire. */
 static bool change_item(const struct call *call, struct rf_folded *item,
                         const struct rf_conflict_reply *reply)
@@ -181,8 +210,9 @@ static bool apply(struct rf_patch *patch, struct rf_folded *item)
     if (call->returns == RF_RETURN_OLD) {
         keep_value(patch, item);
     }
-    bool has_changed =
-        (touches || ask_plugin(call, item, &reply)) && change_item(call, item, &reply);
+    bool has_changed = (touches || ask_plugin(call, item, &reply)) &&
+                       (call->returns != RF_RETURN_NUMBER || keep_number(call, item, &reply)) &&
+                       change_item(call, item, &reply);
     if (call->returns == RF_RETURN_NEW && patch->answer.rc == RF_OK) {
         keep_value(patch, item);
     }
@@ -223,6 +253,18 @@ static void answer_refusal(struct rf_item_op *op, const struct rf_completion *re
     }
 }
 
+/* An earlier attempt with `return=new` has applied the update, so its completion record has the whole value. */
+static void answer_recorded_number(struct rf_item_op *op, const struct rf_patch *patch)
+{
+    struct rf_slice value = patch->answer.has_value ? patch->answer.value : rf_slice(NULL, 0);
+    struct rf_slice number;
+    if (rf_ok(rf_incr_find_number(patch->request.row.value, value, &number))) {
+        rf_api_answer_value(op, &number, patch->answer.expiry_ms, NULL);
+    } else {
+        answer_refusal(op, &(struct rf_completion){.rc = RF_ANSWER_FORGOTTEN});
+    }
+}
+
 /* The answer to an update has no version. That of the fold's write may contain later updates, which a write with If-Match would then undo. */
 static void answer(struct rf_task *task, struct rf_thread *thread)
 {
@@ -240,6 +282,8 @@ static void answer(struct rf_task *task, struct rf_thread *thread)
             "the update has waited too long, behind others of this item or for the node", NULL);
     } else if (patch->reply.rc != RF_OK || (patch->is_write && outcome->rc == RF_OK)) {
         rf_api_item_answer(op, &patch->reply);
+    } else if (outcome->rc == RF_OK && patch->is_answer_of_alias) {
+        answer_recorded_number(op, patch);
     } else if (outcome->rc == RF_OK) {
         rf_api_answer_value(op, outcome->has_value ? &outcome->value : NULL, outcome->expiry_ms,
                             NULL);
@@ -264,9 +308,21 @@ static bool fail(struct rf_item_request *item, enum rf_rc rc, const char *detail
     return false;
 }
 
+/* The body lies behind the room for the key. */
+static bool check_number(struct rf_item_request *item, bool is_merge_patch)
+{
+    if (item->value_size != 0 && !is_merge_patch &&
+        rf_incr_ends_patch(rf_slice(item->blob->data + item->key.size, item->value_size))) {
+        return true;
+    }
+    rf_item_error(item, "return",
+                  "'number' needs a valid JSON Patch with exactly one incr, as its last operation");
+    return false;
+}
+
 /* The tests of a patch reveal the value, so an update also needs the right to read. */
 bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_table *table,
-                         struct rf_item_request *item)
+                         struct rf_item_request *item, bool is_merge_patch)
 {
     item->rc = rf_access_item(exchange->role, RF_MAY_READ, table->name, rf_buf_slice(&item->key),
                               item->detail);
@@ -278,12 +334,15 @@ bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_tab
             item, RF_BAD_REQUEST,
             "PATCH is for tables in which the latest write wins; this one keeps siblings or merges values, so use PUT");
     }
+    if (item->value_size > RF_UPDATE_MAX) {
+        return fail(item, RF_TOO_LARGE, "the body of a PATCH may have 128 KiB");
+    }
+    if (item->returns == RF_RETURN_NUMBER && !check_number(item, is_merge_patch)) {
+        return false;
+    }
     if (item->value_size == 0) {
         return item->ttl_s != 0 ||
                fail(item, RF_BAD_REQUEST, "PATCH needs a body, or a ttl to change only the expiry");
-    }
-    if (item->value_size > RF_UPDATE_MAX) {
-        return fail(item, RF_TOO_LARGE, "the body of a PATCH may have 128 KiB");
     }
     if (!rf_conflict_has_update(table->conflict)) {
         return fail(
@@ -296,12 +355,26 @@ bool rf_api_check_update(const struct rf_exchange *exchange, const struct rf_tab
                 "the table's conflict plugin has failed on this node, and is not called now");
 }
 
-static uint64_t hash_options(const struct call *call)
+static uint64_t hash_options(const struct call *call, enum rf_item_return returns)
 {
     uint8_t options[2 + 8] = {(uint8_t)(call->queued.patch.is_write | call->is_merge_patch << 1),
-                              (uint8_t)call->returns};
+                              (uint8_t)returns};
     rf_store_le(options + 2, call->new_ttl_s, 8);
     return rf_hash64(rf_slice(options, sizeof(options)), rf_precondition_hash(call->precondition));
+}
+
+/* The clients of 0.4.0 send `incr` with `return=new`. An application may repeat that call with its own key after an upgrade of its client,
+ * so `return=number` also accepts the completion record of such an attempt. The reverse is a conflict: a number is not the item. */
+static void hash_request(struct call *call)
+{
+    struct rf_patch *patch = &call->queued.patch;
+    if (call->returns == RF_RETURN_NUMBER) {
+        struct rf_client_op alias = patch->request;
+        rf_idem_complete(&alias, hash_options(call, RF_RETURN_NEW));
+        memcpy(patch->alias_body, alias.idem.body, RF_IDEM_HASH);
+        patch->has_alias = true;
+    }
+    rf_idem_complete(&patch->request, hash_options(call, call->returns));
 }
 
 bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item,
@@ -333,7 +406,7 @@ bool rf_api_make_patch(struct rf_item_op *op, const struct rf_item_request *item
                                      op->client.row.key, unused) == RF_OK,
     };
     if (op->client.versioning == RF_BY_KEY) {
-        rf_idem_complete(&call->queued.patch.request, hash_options(call));
+        hash_request(call);
     }
     rf_blob_take(op->client.row.blob);
     exchange->precondition = NULL;
