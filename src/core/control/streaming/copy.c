@@ -592,8 +592,9 @@ static bool next_group(struct rf_control *control, struct rf_copy *copy)
              !take_share(&copy->work, number - 1, &chosen, &share));
     copy->range = number;
     rf_buf_clear(&copy->group);
+    span.last = copy->work.only_promises ? span.first : span.last;
     rf_span_encode(&copy->group, span);
-    while (next_range(&ranges, &range)) {
+    while (!copy->work.only_promises && next_range(&ranges, &range)) {
         if (same_partners(&range, &chosen) && clip(&copy->work, &range, &span)) {
             rf_span_encode(&copy->group, span);
         }

@@ -19,9 +19,11 @@ struct rf_copy_work {
     uint64_t        max_hlc; /* own rows above it are no forgotten deletes */
     bool            moves;   /* owners or quorums of the ranges change */
     bool            owns; /* the node is one of the owners before; else all of them are partners */
-    bool            records;  /* not the table's rows, but the records of idempotency keys there */
-    bool            lost_too; /* partners give what they have, also where they have lost rows */
-    bool            fills;    /* the node has lost nothing, but has missed rows of a restore */
+    bool            records; /* not the table's rows, but the records of idempotency keys there */
+    bool
+         only_promises; /* with `records`: the copy for another table brings them, so this one only asks for the partners' promises */
+    bool lost_too;      /* partners give what they have, also where they have lost rows */
+    bool fills;         /* the node has lost nothing, but has missed rows of a restore */
     /* Partners beyond the needed ones are asked too, while they answer: only a counter's performer may know that it has counted. */
     bool asks_spares;
     bool of_volatile; /* if all partners answer and too few are whole, the rest is given up */

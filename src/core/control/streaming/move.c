@@ -129,6 +129,23 @@ static bool list_reports(struct rf_control *control, const struct rf_view *view)
 #define LISTS                                                                                      \
     4u /* of each table: ranges that the node gets, and those that it keeps; rows, and records */
 
+/* The records of all tables lie together. Does an earlier copy bring those of the same ranges, from as many owners? */
+static bool has_records(const struct rf_move *move, const struct rf_view *view,
+                        const struct rf_move_table *table)
+{
+    const struct rf_regions *regions = &rf_view_table_by_id(view, table->id)->side[0].regions;
+    for (const struct rf_move_table *other = move->tables; other < table; other++) {
+        if (other->records && !other->only_promises && other->arrives == table->arrives &&
+            other->performs_once >= table->performs_once &&
+            rf_slice_eq(rf_buf_slice(&other->ranges), rf_buf_slice(&table->ranges)) &&
+            memcmp(&rf_view_table_by_id(view, other->id)->side[0].regions, regions,
+                   sizeof(*regions)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The ranges that this node copies. False without memory. */
 static bool list_tables(struct rf_control *control, const struct rf_view *view)
 {
@@ -152,6 +169,7 @@ static bool list_tables(struct rf_control *control, const struct rf_view *view)
             rf_buf_fini(&table->ranges);
             return false;
         }
+        table->only_promises = table->records && has_records(move, view, table);
         table->width = width_of(rf_buf_slice(&table->ranges));
         move->n_tables += table->ranges.size != 0;
     }
@@ -216,6 +234,7 @@ static bool begin_next(struct rf_control *control, struct rf_move_copy *one)
                                         .moves = true,
                                         .owns = !table->arrives,
                                         .records = table->records,
+                                        .only_promises = table->only_promises,
                                         .asks_spares = table->performs_once,
                                         .of_volatile = table->is_volatile && !table->records};
             one->table = t;

@@ -13,7 +13,8 @@ struct rf_move_table {
     uint64_t      id;
     bool          arrives; /* ranges that this node gets; else it keeps them (rf_ranges_kept) */
     bool          records; /* not its rows, but the records of idempotency keys there */
-    struct rf_buf ranges;  /* rf_ranges_arriving */
+    bool          only_promises; /* as in struct rf_copy_work */
+    struct rf_buf ranges;        /* rf_ranges_arriving */
     bool          is_volatile, performs_once;
     bool          accepted;     /* an operator accepts that rows of missing owners are lost */
     uint32_t      begun, ended; /* shares */

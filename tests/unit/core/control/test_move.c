@@ -585,6 +585,33 @@ static void records_come_along(void **state)
     }
 }
 
+/* The records of all tables lie together, so further tables with the same owners add no copy of them. */
+static void records_are_copied_once(void **state)
+{
+    (void)state;
+    uint32_t n_scans[2] = {0};
+    for (uint32_t many = 0; many < 2; many++) {
+        struct bench  *bench = begin(3);
+        uint8_t        value[RF_IDEM_RECORD];
+        struct rf_idem idem = {.hash = {1}, .ballot = {rf_hlc_make(1000, 0), 0x100}, .until_ms = 1};
+        struct rf_row  record, row = {.version = {7, 7}};
+        bench->n_tables = many != 0 ? 5 : 1;
+        publish_view(bench);
+        rf_idem_record_make(&idem, RECORD_TOKEN, &row, value, &record);
+        for (uint32_t i = 0; i < NODES; i++) {
+            assert_rc_ok(rf_row_copy(&record, &bench->stores[i].record));
+        }
+        leave(bench, 3);
+        assert_true(pass(bench, 60));
+        for (uint32_t i = 0; i < NODES; i++) {
+            n_scans[many] += bench->stores[i].n_record_scans;
+        }
+        stop(bench);
+    }
+    assert_int_not_equal(0, n_scans[0]);
+    assert_int_equal(n_scans[0], n_scans[1]);
+}
+
 /* The records of a key group share a token, and may take several messages. The copy of any table meets them. */
 static void many_records_of_one_token(void **state)
 {
@@ -852,6 +879,7 @@ int main(void)
         cmocka_unit_test(others_end_the_step),
         cmocka_unit_test(broken_links_end_questions),
         cmocka_unit_test(records_come_along),
+        cmocka_unit_test(records_are_copied_once),
         cmocka_unit_test(many_records_of_one_token),
         cmocka_unit_test(copies_wait_for_admitted_writes),
         cmocka_unit_test(changing_ranges_do_not_settle),
