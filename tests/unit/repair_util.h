@@ -32,10 +32,11 @@ struct store {
     uint32_t         n;
     struct rf_marks *marks[CONTROL_PARTITIONS];
     uint32_t         n_scans, n_rows_scanned;
-    uint32_t         n_taken;   /* rows that partners have sent */
-    struct rf_loss   loss;      /* id 0: none */
-    struct rf_loss   second;    /* another one in that partition; it hides nothing */
-    uint32_t         n_forgets; /* of marks */
+    uint32_t         n_taken;        /* rows that partners have sent */
+    uint32_t         n_record_scans; /* that have found the record */
+    struct rf_loss   loss;           /* id 0: none */
+    struct rf_loss   second;         /* another one in that partition; it hides nothing */
+    uint32_t         n_forgets;      /* of marks */
     uint32_t         loss_partition;
     bool             unreadable;    /* scans of partition 0 fail, as with too many bad blocks */
     struct rf_row    record;        /* of an idempotency key; without key: none */
@@ -52,8 +53,10 @@ struct bench {
     struct {
         uint32_t             node;
         struct rf_store_done done;
-    } done[DONE_MAX];
-    uint32_t             n_done;
+        uint64_t             at_us;
+    } done[DONE_MAX], slow[DONE_MAX];
+    uint32_t             n_done, n_slow;
+    uint64_t             slow_us; /* node 2 takes so long to add up all its rows of a range */
     struct rf_view      *view;
     struct rf_plugin_use plugin;
     uint8_t              copies;
@@ -337,6 +340,7 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
                      is_in(op->as.scan.spans, RECORD_TOKEN, &span) &&
                      RECORD_TOKEN % CONTROL_PARTITIONS == op->partition;
         done.status = found ? RF_STORE_FOUND : RF_STORE_ABSENT;
+        store->n_record_scans += found;
         if (found) {
             scan_records(store, &op->as.scan, &done.as.scan, &buf);
         }
@@ -369,6 +373,13 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
     }
     rf_buf_fini(&buf);
     assert_true(bench->n_done < DONE_MAX);
+    if (bench->slow_us != 0 && node == 2 && op->kind == RF_STORE_SCAN && op->partition == 0 &&
+        op->as.scan.exact) {
+        bench->slow[bench->n_slow].node = node;
+        bench->slow[bench->n_slow].at_us = bench->cluster.now.mono_us + bench->slow_us;
+        bench->slow[bench->n_slow++].done = done;
+        return;
+    }
     bench->done[bench->n_done].node = node;
     bench->done[bench->n_done++].done = done;
 }
@@ -465,6 +476,10 @@ static inline void release_rows(struct bench *bench)
 static inline void settle(struct bench *bench)
 {
     struct cluster *cluster = &bench->cluster;
+    while (bench->n_slow != 0 && bench->slow[0].at_us <= cluster->now.mono_us) {
+        bench->done[bench->n_done++] = bench->slow[0];
+        move_bytes(&bench->slow[0], &bench->slow[1], sizeof(bench->slow[0]) * --bench->n_slow);
+    }
     for (bool busy = true; busy;) {
         if (bench->lose != 0 && cluster->n != 0 && --bench->lose == 0) {
             lose_all(cluster);

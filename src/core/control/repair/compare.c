@@ -30,6 +30,7 @@ void rf_compare_begin(struct rf_control *control, struct rf_compare *compare, ui
     compare->table = table;
     compare->partner = partner;
     compare->initiator.timeout_us = timeout_us;
+    compare->initiator.slowest_us = 0;
     compare->initiator.end = end;
     compare->initiator.batch =
         compare->initiator.batch == 0 ? rf_compare_max_ids(control) : compare->initiator.batch;
@@ -376,6 +377,9 @@ void rf_compare_ack(struct rf_control *control, const struct rf_message *message
         return;
     }
     rf_compare_answer *answered = compare->initiator.answered;
+    uint64_t took_us = control->now.mono_us + compare->initiator.timeout_us - compare->due_us;
+    compare->initiator.slowest_us =
+        took_us > compare->initiator.slowest_us ? took_us : compare->initiator.slowest_us;
     compare->initiator.answered = NULL;
     compare->due_us = control->now.mono_us + compare->initiator.timeout_us;
     if (body.status == RF_COMPARE_DIFFERS) {

@@ -28,6 +28,7 @@ struct rf_initiator {
     rf_compare_step   *equal;      /* after rf_compare_reconcile */
     uint64_t           began_us;   /* of this question or batch */
     uint64_t           timeout_us; /* for one question */
+    uint64_t           slowest_us; /* the longest time that the partner has taken for an answer */
     /* The spans that differ, each a struct work. The present batch is the last ones. */
     struct rf_buf work;
     uint32_t      batch; /* rows whose ids are compared at a time */

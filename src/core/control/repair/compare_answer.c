@@ -4,7 +4,7 @@
 #include "format/restored.h"
 #include "ring/features.h"
 
-#define ANSWER_US 60000000u /* a question that takes longer is given up */
+#define ANSWER_US 60000000u /* a question is given up when the store has not answered for so long */
 #define COPY_BYTES_MIN (32u * 1024)
 #define PACE_MAX_US                                                                                \
     4000000u /* an answer waits no longer for bandwidth: who asks must not give up */
@@ -723,6 +723,9 @@ void rf_compare_expire(struct rf_control *control, struct rf_compare *compare)
     if (compare->used && compare->responder.send_us != 0 &&
         control->now.mono_us >= compare->responder.send_us) {
         send_answer(control, compare);
+    } else if (compare->used && compare->survey.asking &&
+               compare->survey.answered_us + ANSWER_US > compare->due_us) {
+        compare->due_us = compare->survey.answered_us + ANSWER_US;
     } else if (compare->used && control->now.mono_us >= compare->due_us) {
         rf_survey_stop(&compare->survey);
         rf_compare_drop_rows(compare);

@@ -82,9 +82,14 @@ static void ended(struct rf_control *control, struct rf_compare *compare, const 
         pair->due_us = control->now.mono_us + ((uint64_t)RF_SECOND_US << (pair->failures - 1));
         if (took_us >= pair->timeout_us) {
             uint64_t longer_us = pair->timeout_us * 2;
-            pair->timeout_us =
-                longer_us > RF_COMPARE_TIMEOUT_MAX_US ? RF_COMPARE_TIMEOUT_MAX_US : longer_us;
-            pair->group = pair->group < 2 ? 1 : pair->group / 2;
+            bool     can_shrink = pair->group > 1 && repair->group_size > 1;
+            pair->timeout_us = can_shrink && longer_us > RF_COMPARE_TIMEOUT_MAX_US
+                                   ? RF_COMPARE_TIMEOUT_MAX_US
+                                   : longer_us;
+            pair->group =
+                can_shrink
+                    ? (pair->group < repair->group_size ? pair->group : repair->group_size) / 2
+                    : 1;
         }
         return;
     }
@@ -95,7 +100,11 @@ static void ended(struct rf_control *control, struct rf_compare *compare, const 
     }
     pair->wanted = pair->full;
     pair->status.comparisons++;
-    pair->timeout_us = RF_COMPARE_TIMEOUT_US;
+    /* The next old range takes about as long to read, also if recent ones are compared in between. */
+    if (repair->old_behind != 0 || repair->is_full || repair->group_size == pair->status.ranges) {
+        uint64_t needed_us = 2 * compare->initiator.slowest_us;
+        pair->timeout_us = needed_us > RF_COMPARE_TIMEOUT_US ? needed_us : RF_COMPARE_TIMEOUT_US;
+    }
     if (took_us < RF_SECOND_US && repair->group_size != 0 && pair->group < pair->status.ranges) {
         pair->group *= 2;
     }

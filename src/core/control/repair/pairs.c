@@ -398,7 +398,7 @@ void rf_pairs_check(const struct rf_control *control)
         rf_assert(pair->status.ranges_behind <= pair->status.ranges);
         rf_assert(pair->status.partner != control->config.self.node);
         rf_assert(seek_pair(repair, pair->status.table, pair->status.partner) == p);
-        rf_assert(pair->group != 0 && pair->timeout_us <= RF_COMPARE_TIMEOUT_MAX_US);
+        rf_assert(pair->group != 0 && pair->timeout_us >= RF_COMPARE_TIMEOUT_US);
         rf_assert(pair->failures <= RF_RETRIES_DOUBLED);
         rf_assert(!pair->full || pair->full_next < pair->status.ranges);
     }

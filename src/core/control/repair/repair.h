@@ -11,7 +11,8 @@
 #define RF_SECOND_US 1000000u
 #define RF_COMPARE_TIMEOUT_US                                                                      \
     (10u * RF_SECOND_US) /* for one answer; doubled after a slow failure */
-#define RF_COMPARE_TIMEOUT_MAX_US (40u * RF_SECOND_US)
+#define RF_COMPARE_TIMEOUT_MAX_US                                                                  \
+    (40u * RF_SECOND_US)      /* unless a single range takes longer to read */
 #define RF_RETRIES_DOUBLED 4u /* after a failure a pair waits for 1, 2, 4, then 8 seconds */
 
 struct rf_repair {

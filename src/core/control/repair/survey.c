@@ -595,6 +595,7 @@ void rf_survey_stored(struct rf_control *control, const struct rf_store_done *do
         return;
     }
     rf_assert(survey->n_open != 0);
+    survey->answered_us = control->now.mono_us;
     bool answered = done->status == RF_STORE_STORED || done->kind == RF_STORE_SCAN ||
                     done->kind == RF_STORE_LIST_LOSSES;
     survey->differs = done->status == RF_STORE_DIFFERS;

@@ -27,11 +27,12 @@ struct rf_survey {
     struct rf_share
                    share; /* only partitions with such tokens are asked, and only their ids count */
     rf_survey_end *end;
-    struct rf_store_op op;        /* for each partition; its slices lie in `input` */
-    struct rf_slice    rows;      /* that rf_survey_apply has still to store, in `input` */
-    struct rf_blob    *input;     /* one reference */
-    uint32_t           partition; /* the next one to ask */
-    uint32_t           n_open;    /* operations under way */
+    struct rf_store_op op;          /* for each partition; its slices lie in `input` */
+    struct rf_slice    rows;        /* that rf_survey_apply has still to store, in `input` */
+    struct rf_blob    *input;       /* one reference */
+    uint32_t           partition;   /* the next one to ask */
+    uint32_t           n_open;      /* operations under way */
+    uint64_t           answered_us; /* when the last one ended */
 
     /* Sums with max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
     bool

@@ -719,6 +719,24 @@ static void sums_keep_to_the_bandwidth(void **state)
     stop(bench);
 }
 
+/* One range of a very large table takes longer to read than any fixed timeout. */
+static void slow_ranges_are_compared_in_the_end(void **state)
+{
+    struct bench   *bench = start(3);
+    struct rf_event event = {.kind = RF_EV_REPAIR, .as.repair.command = RF_REPAIR_FULL};
+    (void)state;
+    write_item(bench, 0, 7, 10);
+    seconds(bench, 20);
+    bench->slow_us = 50000000;
+    step(&bench->cluster, 0, &event);
+    for (uint32_t i = 0; rf_control_repair_progress(bench->cluster.controls[0]).full; i++) {
+        assert_in_range(i, 0, 3600);
+        pass_ms(bench, 1000);
+    }
+    pass_ms(bench, 60000);
+    stop(bench);
+}
+
 /* S127: some ranges have lost rows, so their marks stay the lowest. The others get old during an absence, and are repaired all the same. */
 static void lost_ranges_hold_up_no_others(void **state)
 {
@@ -950,6 +968,7 @@ int main(void)
         cmocka_unit_test(any_absence_ends_in_ten_seconds),
         cmocka_unit_test(a_command_does_not_wait_for_the_interval),
         cmocka_unit_test(few_partners_are_compared_often),
+        cmocka_unit_test(slow_ranges_are_compared_in_the_end),
         cmocka_unit_test(errors_stay_visible),
         cmocka_unit_test(hostile_questions),
     };
