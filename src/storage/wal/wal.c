@@ -516,7 +516,10 @@ static void allocate(struct rf_wal *wal, uint64_t end)
     uint64_t     step = wal->config.allocate;
     if (end > wal->allocated) {
         uint64_t size = (end + step - 1) / step * step;
-        bool     done = rf_ok(fs.ops->allocate(fs.context, wal->file, size));
+        /* The group that fills the segment is its last one. */
+        uint64_t most = end > wal->config.segment_max ? end : wal->config.segment_max;
+        size = size < most ? size : most;
+        bool done = rf_ok(fs.ops->allocate(fs.context, wal->file, size));
         wal->allocated = done ? size : UINT64_MAX;
     }
 }
