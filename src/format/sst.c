@@ -71,6 +71,17 @@ struct rf_result rf_sst_block_check(struct rf_slice block, enum rf_sst_kind kind
     return rf_result(RF_OK);
 }
 
+uint8_t rf_sst_age_encode(uint64_t ms)
+{
+    uint32_t shift = ms < 8 ? 0 : 61 - (uint32_t)__builtin_clzll(ms);
+    return (uint8_t)(4 * shift + (ms >> shift));
+}
+
+uint64_t rf_sst_age_decode(uint8_t age)
+{
+    return age < 8 ? age : (UINT64_C(4) + age % 4) << (age / 4 - 1);
+}
+
 void rf_sst_index_put(uint8_t to[RF_SST_INDEX_ENTRY], const struct rf_sst_index_entry *entry)
 {
     rf_assert(entry->size < CONTINUES);
@@ -135,7 +146,11 @@ void rf_sst_footer_encode(uint8_t to[RF_SST_FOOTER], const struct rf_sst_info *i
 {
     memset(to, 0, RF_SST_FOOTER);
     rf_store_le(to, FOOTER_MAGIC, 4);
-    rf_store_le(to + 8, info->old_format != 0 ? info->old_format : RF_SST_FORMAT, 2);
+    rf_store_le(to + 8,
+                info->old_format != 0 ? info->old_format
+                : info->lacks_ages    ? RF_SST_FORMAT_AGELESS
+                                      : RF_SST_FORMAT,
+                2);
     rf_store_le(to + 10, RF_SST_FOOTER, 2);
     rf_store_le(to + 12, info->partition, 4);
     rf_store_le(to + 16, info->file, 8);
@@ -170,7 +185,8 @@ struct rf_result rf_sst_footer_decode(const uint8_t       from[RF_SST_FOOTER],
         .table = rf_load_le(from + 24, 8),
         .level = (uint32_t)rf_load_le(from + 32, 4),
         .codec = (enum rf_sst_codec)rf_load_le(from + 36, 4),
-        .old_format = format == RF_SST_FORMAT ? 0 : (uint16_t)format,
+        .old_format = format >= RF_SST_FORMAT_AGELESS ? 0 : (uint16_t)format,
+        .lacks_ages = format == RF_SST_FORMAT_AGELESS,
     };
     size_t at = 40;
 #define X(field)                                                                                   \

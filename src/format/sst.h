@@ -6,7 +6,8 @@
 #include "base/rc.h"
 #include "base/slice.h"
 
-#define RF_SST_FORMAT 7u
+#define RF_SST_FORMAT 8u
+#define RF_SST_FORMAT_AGELESS 7u /* as the present one, but its indexes have no ages of blocks */
 #define RF_SST_FORMAT_OLDEST                                                                       \
     5u                         /* that is read; unlike 6, its index has no clock values of groups */
 #define RF_SST_BLOCK_HEADER 8u /* bytes */
@@ -75,6 +76,10 @@ static inline uint64_t rf_sst_n_groups(uint64_t n_blocks)
     return n_blocks / RF_SST_GROUP + (n_blocks % RF_SST_GROUP != 0);
 }
 
+/* The age of a data block is the time between its newest version and that of its group, rounded down to three significant bits. */
+uint8_t  rf_sst_age_encode(uint64_t ms);
+uint64_t rf_sst_age_decode(uint8_t age);
+
 void rf_sst_index_put(uint8_t to[RF_SST_INDEX_ENTRY], const struct rf_sst_index_entry *entry);
 struct rf_sst_index_entry rf_sst_index_get(const uint8_t *from);
 void rf_sst_section_put(uint8_t to[RF_SST_SECTION_ENTRY], const struct rf_sst_section_entry *entry);
@@ -106,7 +111,8 @@ struct rf_sst_info {
     uint64_t min_expiry_ms;              /* of values that expire; UINT64_MAX: none */
     uint64_t min_dead_hlc, max_dead_hlc; /* of tombstones and markers; UINT64_MAX, 0: none */
     uint64_t token_seed;                 /* of the hash of keys from which most tokens follow */
-    uint16_t old_format;                 /* 0: it has the present one */
+    uint16_t old_format;                 /* 5 or 6; 0: it has sections */
+    bool     lacks_ages;                 /* it has format 7 */
 };
 
 void rf_sst_footer_encode(uint8_t to[RF_SST_FOOTER], const struct rf_sst_info *info);

@@ -367,7 +367,15 @@ uint32_t rf_db_n_partitions(const struct rf_db *db)
 void rf_store_release_idle(struct rf_store *store)
 {
     rf_wal_release_idle(store->log.wal);
+    /* Lists of recent versions reach back to the lowest mark, as long as all together have little memory. */
+    uint64_t room = rf_place_share(&store->place, store->place.home->config.memtable_total_max / 8),
+             bytes = 0;
     for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
+        bytes += part->recent.cap * sizeof(struct rf_recent_version);
+    }
+    for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
+        bool is_filling = 2 * (part->recent.end - part->recent.first) > part->recent.cap;
+        part->recent.behind = is_filling && bytes <= room ? rf_marks_lowest_of_all(part->marks) : 0;
         rf_recent_rest(&part->recent, store->place.wall_ms);
     }
 }

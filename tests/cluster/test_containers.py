@@ -1,10 +1,13 @@
 """A node in a container: little memory, and a file system that reports no size. Mount namespaces stand in for the container."""
 import contextlib
 import json
+import random
+import shutil
 import subprocess
 
 import pytest
 from harness.cluster import BIN, SANITIZED, Cluster, attempt, until, user_files
+from harness.engines import flush
 
 pytestmark = pytest.mark.skipif(subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0, reason="mount namespaces need root")
 
@@ -77,7 +80,8 @@ def test_set_budgets_stay_and_the_largest_value_fits(node):
         assert node.put("k", b"x" * 8 * MIB).status_code == 201 and len(node.value("k")) == 8 * MIB
     node.configure({"limits.max_value": "48MiB", "storage.block_cache": "64MiB"})
     with running(node, limited(node, "v2", 256 * MIB)):
-        assert budgets(node) == ["73MiB", "64MiB", "16MiB", "64MiB"]
+        assert budgets(node) == ["64MiB", "64MiB", "16MiB", "64MiB"]
+        assert node.request("GET", "/admin/v1/config").json()["settings"]["limits.max_value"] == "32MiB"
 
 
 def test_too_little_memory_is_refused(node):
@@ -86,7 +90,11 @@ def test_too_little_memory_is_refused(node):
 
 
 def test_a_value_that_would_not_fit_is_refused(node):
-    """It is within all budgets, but its copies are not within the memory."""
+    """A compaction could never handle the first value. The second is within all budgets, but its copies are not within the memory."""
+    with running(node, limited(node, "v2", 64 * MIB)):
+        refusal = node.put("k", b"x" * 5 * MIB)
+        assert refusal.status_code == 413 and node.put("k", b"x" * MIB).ok
+    node.configure({"limits.max_value": "8MiB"})
     with running(node, limited(node, "v2", 64 * MIB)):
         assert node.metric("ringfort_memory_headroom_bytes") < 48 * MIB
         refusal = node.put("k", b"x" * 8 * MIB)
@@ -121,6 +129,25 @@ def test_writers_cannot_drive_a_node_over_its_limit(node, size, connections):
                                 "--value-bytes", str(size), "--connections", str(connections), "--requests", str(400_000_000 // size), check=False)
         assert SANITIZED or (node.memory("VmHWM") < 128 * MIB and json.loads(load.stdout).get("ops_per_s", 0) > 0), load.stdout + load.stderr
         until(lambda: node.put("k", "later").ok, "it takes writes again")
+
+
+@pytest.mark.slow
+def test_compaction_of_large_values_fits_the_limit(node):
+    """In each of two partitions about twelve files have one value of 8 MB. Half of all values have the same key."""
+    values = {}
+    node.configure({"storage.partitions": 2, "storage.compaction": "off"})
+    shutil.rmtree(node.dir / "data")
+    with running(node, limited(node, "v2", (1024 if SANITIZED else 128) * MIB)):
+        for i in range(24):
+            key = f"k{max(i, 11)}"
+            values[key] = random.randbytes(8_000_000)
+            until(lambda key=key: node.put(key, values[key]).ok, "the value is stored")
+            flush(node)
+    node.configure({"storage.compaction": "on"})
+    with running(node, limited(node, "v2", (1024 if SANITIZED else 128) * MIB)):
+        assert node.request("POST", "/admin/v1/compactions?wait=true", timeout=120).ok
+        assert SANITIZED or node.memory("VmHWM") < 96 * MIB  # leaves room for the memtables
+        assert all(node.value(key) == value for key, value in values.items())
 
 
 def test_merges_run_where_the_disk_reports_no_size(node):

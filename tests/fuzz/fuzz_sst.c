@@ -76,9 +76,9 @@ static void repair(struct rf_buf *bytes)
     uint8_t *footer = bytes->data + bytes->size - RF_SST_FOOTER;
     uint64_t index = rf_load_le(footer + 112, 8);
     uint64_t index_size = rf_load_le(footer + 120, 8);
-    bool     old = footer[8] != RF_SST_FORMAT;
+    bool     old = footer[8] != RF_SST_FORMAT && footer[8] != RF_SST_FORMAT_AGELESS;
     rf_store_le(footer, 0x53544652u, 4);
-    rf_store_le(footer + 8, old ? 6 : RF_SST_FORMAT, 2);
+    rf_store_le(footer + 8, old ? 6 : footer[8], 2);
     rf_store_le(footer + 10, RF_SST_FOOTER, 2);
     rf_store_le(footer + 16, 1, 8);
     rf_store_le(footer + 160, bytes->size, 8);

@@ -23,7 +23,7 @@ def xxh3(data, seed):
 def read_footer(data):
     footer = data[-200:]
     magic, crc, version, size = struct.unpack_from("<4sIHH", footer)
-    assert (magic, crc, version, size) == (b"RFTS", crc32c(footer[8:]), 7, 200)
+    assert (magic, crc, version, size) == (b"RFTS", crc32c(footer[8:]), 8, 200)
     words = [word.partition(":") for word in FOOTER.split()]
     return dict(zip([word[0] for word in words],
                     struct.unpack_from("<" + "".join(word[2] or "Q" for word in words), footer, 12), strict=True))
@@ -93,6 +93,11 @@ def read_sections(data):
     return sections, struct.unpack(f"<{n_samples}Q", top[8 + 32 * n:])
 
 
+def encode_age(ms):
+    shift = max(ms.bit_length() - 3, 0)
+    return 4 * shift + (ms >> shift)
+
+
 def read_file(path):
     """Returns the footer and all rows."""
     data = path.read_bytes()
@@ -117,7 +122,9 @@ def read_file(path):
             firsts.append(first)
             at += size % 2**31
         assert at == section["index"] and section["newest"] == max(newest)
-        assert index[12 * len(blocks):] == b"".join(struct.pack("<Q", max(newest[i:i + 32])) for i in range(0, len(newest), 32))
+        groups = [max(newest[i:i + 32]) for i in range(0, len(newest), 32)]
+        ages = bytes(encode_age((groups[i // 32] >> 16) - (clock >> 16)) for i, clock in enumerate(newest))
+        assert index[12 * len(blocks):] == struct.pack(f"<{len(groups)}Q", *groups) + ages
     assert (len(firsts), len(rows)) == (footer["blocks"], footer["rows"]) and set(samples) <= set(firsts)
     assert all(a[:2] < b[:2] for a, b in zip(rows, rows[1:]))
     return footer, rows

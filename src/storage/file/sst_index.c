@@ -100,9 +100,10 @@ static void reuse(struct rf_sst_piece *piece, const struct rf_sst *sst, uint32_t
 
 /* ---- Indexes ------------------------------------------------------------------------------ */
 
-static size_t size_without_keys(uint32_t n_blocks)
+static size_t size_without_keys(const struct rf_sst *sst, uint32_t n_blocks)
 {
-    return (size_t)n_blocks * RF_SST_INDEX_ENTRY + rf_sst_n_groups(n_blocks) * 8;
+    return (size_t)n_blocks * RF_SST_INDEX_ENTRY + rf_sst_n_groups(n_blocks) * 8 +
+           (sst->info.lacks_ages ? 0 : n_blocks);
 }
 
 /* False: it does not fit to the top index. */
@@ -111,7 +112,7 @@ static bool decode_index(const struct rf_sst *sst, uint32_t number, struct rf_sl
 {
     const struct rf_sst_section *section = &sst->sections[number];
     uint32_t                     n = rf_sst_section_blocks(sst, number);
-    size_t                       size = size_without_keys(n);
+    size_t                       size = size_without_keys(sst, n);
     if (payload.size < size ||
         (payload.size > size && (sst->info.parts & RF_SST_SEPARATORS) == 0)) {
         return false;
@@ -124,15 +125,17 @@ static bool decode_index(const struct rf_sst *sst, uint32_t number, struct rf_sl
     for (uint32_t i = 0; i < n; i++) {
         struct rf_sst_index_entry entry =
             rf_sst_index_get(payload.data + (size_t)i * RF_SST_INDEX_ENTRY);
-        ret_index->fences[i] = (struct rf_sst_fence){.first_token = entry.first_token,
-                                                     .offset = offset & INT64_MAX,
-                                                     .continues = entry.continues};
+        ret_index->fences[i] =
+            (struct rf_sst_fence){.first_token = entry.first_token,
+                                  .offset = offset & RF_SST_OFFSET_MAX,
+                                  .age = sst->info.lacks_ages ? 0 : payload.data[size - n + i],
+                                  .continues = entry.continues};
         ordered = ordered && entry.first_token >= token;
         token = entry.first_token;
         offset += entry.size;
     }
-    ret_index->fences[n] =
-        (struct rf_sst_fence){.first_token = section[1].first_token, .offset = offset & INT64_MAX};
+    ret_index->fences[n] = (struct rf_sst_fence){.first_token = section[1].first_token,
+                                                 .offset = offset & RF_SST_OFFSET_MAX};
     memset(ret_index->newest, 0, sizeof(ret_index->newest));
     for (uint32_t i = 0; i < rf_sst_n_groups(n); i++) {
         ret_index->newest[i] =
@@ -144,12 +147,13 @@ static bool decode_index(const struct rf_sst *sst, uint32_t number, struct rf_sl
 
 /* Appends the separating keys to a decoded index of n blocks, which has room for their places. False: some are missing.
  * @param payload lies in the same buffer, behind its end */
-static bool take_separators(struct rf_buf *bytes, uint32_t n, struct rf_slice payload)
+static bool take_separators(const struct rf_sst *sst, struct rf_buf *bytes, uint32_t n,
+                            struct rf_slice payload)
 {
     const struct rf_sst_index *index = (const void *)bytes->data;
-    size_t                     size = payload.size - size_without_keys(n);
+    size_t                     size = payload.size - size_without_keys(sst, n);
     struct rf_reader           keys = rf_reader(rf_slice(bytes->data + bytes->size, size));
-    memmove(bytes->data + bytes->size, payload.data + size_without_keys(n), size);
+    memmove(bytes->data + bytes->size, payload.data + size_without_keys(sst, n), size);
     bytes->size += size;
     for (size_t i = 0; i < n; i++) {
         size_t at = 0;
@@ -205,7 +209,7 @@ static struct rf_result read_index(const struct rf_sst *sst, uint32_t number,
     block->index.valid = decode_index(sst, number, payload, (void *)bytes->data);
     bytes->size = memory;
     if (block->index.valid && sst->separators != NULL) {
-        block->index.valid = take_separators(bytes, n, payload);
+        block->index.valid = take_separators(sst, bytes, n, payload);
     }
     return rf_result(block->index.valid ? RF_OK : RF_CORRUPT);
 }

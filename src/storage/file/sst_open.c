@@ -129,11 +129,11 @@ static struct rf_sst_fence old_fence(const struct rf_sst *sst, struct rf_slice i
 {
     if (number == sst->info.n_blocks) {
         return (struct rf_sst_fence){.first_token = sst->info.last_token,
-                                     .offset = sst->info.index_offset & INT64_MAX};
+                                     .offset = sst->info.index_offset & RF_SST_OFFSET_MAX};
     }
     struct rf_sst_old_entry entry = rf_sst_old_entry_get(index.data + number * RF_SST_OLD_ENTRY);
     return (struct rf_sst_fence){.first_token = entry.first_token,
-                                 .offset = entry.offset & INT64_MAX,
+                                 .offset = entry.offset & RF_SST_OFFSET_MAX,
                                  .continues = entry.continues};
 }
 

@@ -7,11 +7,14 @@
 
 #define RF_SST_MAGIC 0x53535400u
 
+#define RF_SST_OFFSET_MAX ((UINT64_C(1) << 55) - 1)
+
 /* A data block: its entry in the index, and its place in the cache of the partition's owner. */
 struct rf_sst_fence {
     uint64_t first_token;
     uint64_t place; /* only the owner thread uses it */
-    uint64_t offset : 63;
+    uint64_t offset : 55;
+    uint64_t age : 8;       /* rf_sst_age_encode */
     uint64_t continues : 1; /* its first token is the last token of the block before */
 };
 

@@ -8,6 +8,7 @@
 
 #define AHEAD_MAX (64u * 1024) /* bytes that a walk reads with one call */
 #define AHEAD_STEP 2048u       /* they grow by so many with each block */
+#define SKIPPED_MAX 2u /* blocks; a walk that skips more starts again without reading ahead */
 #define KEPT_MAX (256u * 1024) /* a walk frees larger buffers when it comes to a small block */
 
 /* ---- Blocks ------------------------------------------------------------------------------- */
@@ -344,6 +345,14 @@ struct rf_result rf_sst_check_block(const struct rf_sst *sst, uint64_t number,
 
 /* ---- Iterator ----------------------------------------------------------------------------- */
 
+/* Has the block only versions up to `above`? */
+static bool is_too_old(const struct rf_sst_index *index, uint64_t slot, uint64_t above)
+{
+    uint64_t newest = index->newest[slot / RF_SST_GROUP];
+    return newest <= above ||
+           rf_hlc_ms(newest) - rf_hlc_ms(above) < rf_sst_age_decode(index->fences[slot].age);
+}
+
 /* Makes iter->block.at the first block behind the iterator's that may have a version above iter->above, or ends the walk. */
 static struct rf_result locate_next(struct rf_sst_iter *iter, uint64_t *ret_place)
 {
@@ -358,10 +367,12 @@ static struct rf_result locate_next(struct rf_sst_iter *iter, uint64_t *ret_plac
             continue;
         }
         RF_TRY(rf_sst_load_index(sst, section, &iter->block, &index));
-        while (slot < n && index->newest[slot / RF_SST_GROUP] <= iter->above) {
-            slot = (slot / RF_SST_GROUP + 1) * RF_SST_GROUP;
+        while (slot < n && is_too_old(index, slot, iter->above)) {
+            slot++;
         }
         if (slot < n) {
+            /* Reading ahead is of no use between blocks that lie far apart. */
+            iter->block.ahead = first + slot > number + SKIPPED_MAX ? 0 : iter->block.ahead;
             iter->block.at = rf_sst_extent_of(sst, section, index, (uint32_t)slot);
             *ret_place = iter->block.cache == NULL ? 0 : index->fences[slot].place;
             return rf_result(RF_OK);

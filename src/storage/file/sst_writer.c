@@ -44,14 +44,13 @@ struct rf_sst_writer {
     struct rf_sst_section_entry section;
     uint64_t                    section_rows;
     struct rf_buf               index;
-    uint64_t                    newest[RF_SST_SECTION_BLOCKS /
-                    RF_SST_GROUP]; /* highest clock value of each group of blocks */
-    struct rf_buf               hashes;               /* u64 per key, for the filter */
-    struct rf_sst_rows_builder  rows;                 /* of the open block */
-    uint64_t                    block_first;          /* token */
-    uint64_t                    last_token;
-    uint64_t                    before_token; /* last token of the block before */
-    uint32_t                    unpacked;     /* blocks in a row that could not be compressed */
+    uint64_t      newest[RF_SST_SECTION_BLOCKS]; /* highest clock value of each block */
+    struct rf_buf hashes;                        /* u64 per key, for the filter */
+    struct rf_sst_rows_builder rows;             /* of the open block */
+    uint64_t                   block_first;      /* token */
+    uint64_t                   last_token;
+    uint64_t                   before_token; /* last token of the block before */
+    uint32_t                   unpacked;     /* blocks in a row that could not be compressed */
 };
 
 struct rf_result rf_sst_writer_new(struct rf_fs fs, const char *path,
@@ -210,15 +209,30 @@ static struct rf_result put_bloom(struct rf_sst_writer *writer)
     return result;
 }
 
+/* Appends to the index the highest clock value of each group of blocks, and then the age of each block. */
+static void put_versions(struct rf_sst_writer *writer)
+{
+    struct rf_sst_section_entry *section = &writer->section;
+    uint64_t                     groups[RF_SST_SECTION_BLOCKS / RF_SST_GROUP] = {0};
+    for (uint32_t i = 0; i < section->n_blocks; i++) {
+        groups[i / RF_SST_GROUP] = max_of(groups[i / RF_SST_GROUP], writer->newest[i]);
+        section->newest = max_of(section->newest, writer->newest[i]);
+    }
+    for (uint32_t i = 0; i < rf_sst_n_groups(section->n_blocks); i++) {
+        rf_put_u64(&writer->index, groups[i]);
+    }
+    for (uint32_t i = 0; i < section->n_blocks; i++) {
+        rf_put_u8(&writer->index, rf_sst_age_encode(rf_hlc_ms(groups[i / RF_SST_GROUP]) -
+                                                    rf_hlc_ms(writer->newest[i])));
+        writer->newest[i] = 0;
+    }
+}
+
 static struct rf_result end_section(struct rf_sst_writer *writer)
 {
     struct rf_sst_section_entry *section = &writer->section;
     uint8_t                      entry[RF_SST_SECTION_ENTRY];
-    for (uint32_t i = 0; i < rf_sst_n_groups(section->n_blocks); i++) {
-        rf_put_u64(&writer->index, writer->newest[i]);
-        section->newest = max_of(section->newest, writer->newest[i]);
-        writer->newest[i] = 0;
-    }
+    put_versions(writer);
     rf_buf_append_slice(&writer->index, rf_buf_slice(&writer->block_keys));
     rf_buf_clear(&writer->block_keys);
     RF_TRY(rf_result(writer->index.failed ? RF_NO_MEMORY : RF_OK));
@@ -383,7 +397,7 @@ struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
         return rf_result(RF_NO_MEMORY);
     }
     writer->last_token = token;
-    uint64_t *newest = &writer->newest[writer->section.n_blocks / RF_SST_GROUP];
+    uint64_t *newest = &writer->newest[writer->section.n_blocks];
     *newest = max_of(*newest, row->version.hlc);
     count_row(&writer->info, token, row);
     return rf_result(RF_OK);
@@ -397,7 +411,7 @@ uint64_t rf_sst_writer_bytes(const struct rf_sst_writer *writer)
 uint64_t rf_sst_writer_bytes_with(const struct rf_sst_writer *writer, const struct rf_row *row)
 {
     uint64_t block = rf_sst_rows_directory_max(&writer->rows) + writer->rows.body.size;
-    uint64_t section = writer->index.size + writer->block_keys.size +
+    uint64_t section = writer->index.size + writer->block_keys.size + 2 * writer->section.n_blocks +
                        (writer->hashes.size / 8 + 2) * writer->options.bloom_bits_per_key / 8;
     uint64_t top = writer->sections.size + writer->section_keys.size + 8 * writer->n_samples;
     bool has_groups = writer->options.grouped || writer->largest.n != 0 || writer->group.rows != 0;

@@ -350,7 +350,7 @@ static bool is_worth_rewriting(const struct picker *self)
     for (uint32_t i = 0; i < self->pick->n && !found; i++) {
         const struct rf_sst_info *info = rf_sst_info(self->pick->inputs[i]->sst);
         found = info->expiring + info->tombstones != 0 || info->old_format != 0 ||
-                info->codec != part->table->policy.codec ||
+                info->lacks_ages || info->codec != part->table->policy.codec ||
                 rf_former_possible(part, self->pick->inputs[i]) ||
                 info->file_size > rf_part_file_max(part, self->place->home);
     }

@@ -25,9 +25,14 @@ uint32_t rf_recent_max(uint64_t bytes)
     return max;
 }
 
+static bool is_wanted(const struct rf_recent *recent, uint64_t hlc)
+{
+    return recent->behind != 0 && hlc > recent->behind;
+}
+
 void rf_recent_rest(struct rf_recent *recent, uint64_t wall_ms)
 {
-    if (recent->cap <= CAP_SMALL ||
+    if (recent->cap <= CAP_SMALL || is_wanted(recent, recent->highest) ||
         wall_ms < rf_hlc_ms(rf_recent_at(recent, recent->end - 1)->hlc) + REST_MS) {
         return;
     }
@@ -61,7 +66,7 @@ static bool make_room(struct rf_recent *recent, uint64_t hlc)
     if (recent->end - recent->first != recent->cap) {
         return true;
     }
-    bool young = recent->cap == 0 ||
+    bool young = recent->cap == 0 || is_wanted(recent, rf_recent_at(recent, recent->first)->hlc) ||
                  rf_hlc_ms(hlc) < rf_hlc_ms(rf_recent_at(recent, recent->first)->hlc) + KEEP_MS;
     if (young && recent->cap < recent->max) {
         grow(recent);

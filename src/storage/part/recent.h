@@ -17,16 +17,18 @@ struct rf_recent {
     struct rf_recent_version *ring;       /* number n is at n % cap */
     uint32_t                  cap;        /* a power of two; 0: no memory yet */
     uint64_t                  first, end; /* numbers of those in the ring, without `end` */
-    uint64_t                  since;   /* all versions above it that the part has are in the ring */
-    uint64_t                  seq;     /* of the log: highest sequence that has one of them */
-    uint64_t                  highest; /* of all versions that the part has had */
-    uint64_t                  stamp_floor; /* see store_api/stamp_memo.h */
+    uint64_t                  since; /* all versions above it that the part has are in the ring */
+    uint64_t
+        behind; /* a partner may still ask for the versions above this one, so they stay longer; 0: none */
+    uint64_t seq;         /* of the log: highest sequence that has one of them */
+    uint64_t highest;     /* of all versions that the part has had */
+    uint64_t stamp_floor; /* see store_api/stamp_memo.h */
 };
 
 void rf_recent_fini(struct rf_recent *recent);
 /* How many versions a part may keep, if it should take no more than these bytes; 0: no limit. */
 uint32_t rf_recent_max(uint64_t bytes);
-/* Frees a large ring that has got nothing for a minute. */
+/* Frees a large ring that has got nothing for a minute, unless a partner is behind. */
 void rf_recent_rest(struct rf_recent *recent, uint64_t wall_ms);
 /* The part has received a row. Of a set, each write counts that the part had not seen. Without memory, and when there are too
  * many, the oldest versions go.
