@@ -8,15 +8,11 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from rig import Cluster, Figure, Rig
+from rig import Cluster, Figure, NoLimitError, Rig, memory_group
 
 MIB = 1 << 20
 LIMIT = 128 * MIB
 SETTINGS = "replication: {n: 1, write_quorum: 1, read_quorum: 1}\ncompression: none\n"
-
-
-class NoLimitError(Exception):
-    """No control group can be made."""
 
 
 def proc_field(cluster: Cluster, file: str, name: str) -> int:
@@ -26,30 +22,17 @@ def proc_field(cluster: Cluster, file: str, name: str) -> int:
 @contextmanager
 def limited(cluster: Cluster) -> Iterator[None]:
     """Restarts the node with LIMIT, and with none of its files in the page cache. Stops it at the end."""
-    groups = dict(line.split(":", 2)[1:] for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines())
-    if "memory" in groups:
-        parent, setting = f"/sys/fs/cgroup/memory{groups['memory']}", "memory.limit_in_bytes"
-    else:  # in version 2, a group with processes has no limits below it
-        parent, setting = f"/sys/fs/cgroup{os.path.dirname(groups[''])}", "memory.max"
-    group = pathlib.Path(parent, f"ringfort-bench.{os.getpid()}")
     cluster.cli("dev", "stop", "n1")
     for path in cluster.folder.glob("n1/data/p*/**/*.*"):
         if path.is_file():
             with path.open("rb") as file:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    try:
+    with memory_group("n1", LIMIT) as group:
         try:
-            group.mkdir()
-            (group / setting).write_text(str(LIMIT))
-        except OSError as error:
-            raise NoLimitError(error) from error
-        subprocess.run(["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$1" dev start n1', group, cluster.programs / "ringfort"],
-                       env=cluster.env, stdout=subprocess.DEVNULL, check=True)
-        yield
-    finally:
-        cluster.cli("dev", "down", "--keep")
-        if group.exists():
-            group.rmdir()
+            cluster.cli("dev", "start", "n1", group=group)
+            yield
+        finally:
+            cluster.cli("dev", "down", "--keep")
 
 
 def overload(cluster: Cluster, *options: str) -> None:

@@ -1,4 +1,4 @@
-"""What the measurements of `./dev bench growth` share: development clusters, and the figures that they report."""
+"""What the measurements of `./dev bench growth` and `./dev bench large` share: development clusters, and the figures that they report."""
 import http.client
 import json
 import os
@@ -33,21 +33,56 @@ def link_bytes(ports: Iterable[int]) -> int:
     return sum(map(int, re.findall(r"bytes_(?:sent|received):(\d+)", sockets)))
 
 
+class NoLimitError(Exception):
+    """No control group can be made."""
+
+
+@contextmanager
+def memory_group(name: str, limit: int) -> Iterator[pathlib.Path]:
+    """A control group with so many bytes of memory, page cache included. Its processes must end before the context does."""
+    groups = dict(line.split(":", 2)[1:] for line in pathlib.Path("/proc/self/cgroup").read_text().splitlines())
+    if "memory" in groups:
+        parent, setting = f"/sys/fs/cgroup/memory{groups['memory']}", "memory.limit_in_bytes"
+    else:  # in version 2, a group with processes has no limits below it
+        parent, setting = f"/sys/fs/cgroup{os.path.dirname(groups[''])}", "memory.max"
+    group = pathlib.Path(parent, f"ringfort-bench.{os.getpid()}.{name}")
+    try:
+        try:
+            group.mkdir()
+            (group / setting).write_text(str(limit))
+        except OSError as error:
+            raise NoLimitError(error) from error
+        yield group
+    finally:
+        if group.exists():
+            group.rmdir()
+
+
+def process_cpu_seconds(pid: int) -> float:
+    # A process's clock has this id on Linux (clock_getcpuclockid). Unlike /proc/PID/stat, it counts nanoseconds.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 class Cluster:
     """A running development cluster. Nodes are numbered from 0."""
 
     def __init__(self, programs: pathlib.Path, folder: pathlib.Path, options: list[str], port: int = PORT) -> None:
         self.programs, self.folder, self.port = programs, folder, port
+        self.groups: dict[str, pathlib.Path] = {}  # the control groups in which `start` and `configure` start nodes, by name
         self.env = {**os.environ, "RINGFORT_DEV_DIR": str(folder)}
         for line in self.cli("dev", "up", "--port", str(port), *options).splitlines():
             self.env.update(word.partition("=")[::2] for word in shlex.split(line, comments=True) if "=" in word)
 
-    def cli(self, *words: str | pathlib.Path, stdin: str | None = None) -> str:
-        """Runs `ringfort`, and returns its output. A failure ends the benchmark."""
-        done = subprocess.run([self.programs / "ringfort", *words], env=self.env, input=stdin, text=True, capture_output=True, check=False)
+    def cli(self, *words: str | pathlib.Path, stdin: str | None = None, group: pathlib.Path | None = None) -> str:
+        """Runs `ringfort`, and returns its output. A failure ends the benchmark. A node that it starts inherits the control group."""
+        enter: list[str | pathlib.Path] = ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group] if group else []
+        done = subprocess.run([*enter, self.programs / "ringfort", *words], env=self.env, input=stdin, text=True, capture_output=True, check=False)
         if done.returncode != 0:
             raise SystemExit(f"ringfort {' '.join(map(str, words))}: {done.stderr}")
         return done.stdout
+
+    def start(self, name: str) -> None:
+        self.cli("dev", "start", name, group=self.groups.get(name))
 
     def apply(self, table: str, settings: str = "") -> None:
         """Creates or changes a table. `settings` are further lines of its definition."""
@@ -65,7 +100,7 @@ class Cluster:
         for config in sorted(self.folder.glob("n*/ringfort.yaml")):
             config.write_text(edit(config.read_text()))
             self.cli("dev", "stop", config.parent.name)
-            self.cli("dev", "start", config.parent.name)
+            self.start(config.parent.name)
 
     def slow_syncs(self, ms: int) -> None:
         """Makes each sync of all nodes take so much longer. The first call restarts them."""
@@ -87,8 +122,7 @@ class Cluster:
 
     def cpu_seconds(self) -> float:
         """The processor time that all nodes have used so far."""
-        # A process's clock has this id on Linux (clock_getcpuclockid). Unlike /proc/PID/stat, it counts nanoseconds.
-        return sum(time.clock_gettime(~pid << 3 | 2) for pid in self.pids())
+        return sum(map(process_cpu_seconds, self.pids()))
 
     def peer_bytes(self) -> int:
         """What has passed the present links between the nodes."""
@@ -125,12 +159,14 @@ class Rig(NamedTuple):
     full: bool  # larger sizes, instead of those for a quick look
 
     @contextmanager
-    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "", port: int = PORT) -> Iterator[Cluster]:
-        """It has the settings that `ringfort dev up` writes, unless `change_log` gives that log another size."""
-        settings = ["--set", f"storage.change_log={change_log}"] if change_log else []
+    def cluster(self, nodes: int = 3, threads: int = 1, change_log: str = "", port: int = PORT, settings: Iterable[str] = ()) -> Iterator[Cluster]:
+        """It has the settings that `ringfort dev up` writes, except for the size `change_log` and each NAME=VALUE of `settings`."""
+        settings = [*settings, f"storage.change_log={change_log}"] if change_log else settings
+        options = [word for setting in settings for word in ("--set", setting)]
+        options += ["--threads", str(threads)] if threads else []  # 0: the node's default
         with tempfile.TemporaryDirectory(prefix="ringfort-bench.") as work:
             folder = pathlib.Path(work, "cluster")
             try:
-                yield Cluster(self.programs, folder, ["--nodes", str(nodes), "--threads", str(threads), *settings], port)
+                yield Cluster(self.programs, folder, ["--nodes", str(nodes), *options], port)
             finally:
                 subprocess.run([self.programs / "ringfort", "dev", "down", "--dir", folder], capture_output=True, check=False)
