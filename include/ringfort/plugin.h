@@ -281,6 +281,7 @@ struct rf_conflict_ops {
 
 /* ---- Compaction ---------------------------------------------------------------------------------- */
 
+/* The sorted output of one flush or compaction. The server may store it as several files. */
 struct rf_run {
     uint64_t id;
     uint64_t size_bytes;
@@ -316,7 +317,7 @@ struct rf_compaction_out {
     uint32_t        size;
     uint32_t        n_inputs;         /* 0: nothing to do */
     uint32_t       *inputs;           /* numbers of runs, each once, none busy */
-    uint64_t        output_max_bytes; /* split the output above this; 0: one file */
+    uint64_t        output_max_bytes; /* split the output above this; 0: one run */
     uint32_t        output_level;
     uint32_t        pressure; /* thousandths; from 1000 on writers slow down */
     struct rf_error error;

@@ -20,7 +20,7 @@ from harness.transfer import run
 STORED = pathlib.Path(__file__).parents[1] / "stored"
 RELEASES = sorted(path.name.removesuffix(".tar.gz") for path in STORED.glob("*.tar.gz"))
 EARLY = "6b3692d"
-CURRENT = "c3cc3f2f"  # today's build writes these formats, so its smoke tests cover them
+CURRENT = "c3cc3f2f"  # the latest release
 # The default tier opens the newest archive, and the only one that must be converted.
 MARKED = [pytest.param(one, marks={EARLY: pytest.mark.smoke, CURRENT: ()}.get(one, pytest.mark.slow)) for one in RELEASES]
 

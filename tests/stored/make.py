@@ -66,6 +66,7 @@ class Maker:
         self.has_feed = self.in_memory and release != "f701b920"  # and updates, stamped writes and regions
         self.has_completions = self.has_feed and release != "8fd73e1c"  # and placement-copysets
         self.files |= COPYSET_FILES if self.has_completions else {}
+        self.has_pieces = self.has_completions and release != "c3cc3f2f"
         self.completed = []
         self.session = requests.Session()
         self.session.trust_env = False
@@ -99,7 +100,8 @@ class Maker:
             config = self.dir / name / "ringfort.yaml"
             text = config.read_text().replace("cluster: {", "cluster: {hash_secret_file: ../secret, ")
             text = text if self.early else text.replace("plugins: {", "plugins: {allow_io: true, ")
-            config.write_text(re.sub(r"(?m)^storage:.*\n", "", text) + f"storage: {{{'change_log: 256MiB, ' * self.has_feed}partitions: 2}}\n")
+            config.write_text(re.sub(r"(?m)^storage:.*\n", "", text) +
+                              f"storage: {{{'change_log: 256MiB, ' * self.has_feed}{'file_max: 64KiB, ' * self.has_pieces}partitions: 2}}\n")
         env = {**os.environ, "RINGFORT_DEV_DIR": str(self.dir)}
         for start in [subprocess.Popen([self.programs / "ringfort", "dev", "start", name], env=env) for name in NODES]:
             assert start.wait() == 0
@@ -224,6 +226,24 @@ class Maker:
         config.write_text(text)
         self.cli("config", "reload")
 
+    def interrupt_compaction(self):
+        """Kills n1 between two pieces of a compaction, so that a manifest says where it continues."""
+        def has_resume(manifest):
+            """Is an edit of the last record of kind 9?"""
+            data, at = manifest.read_bytes(), 0
+            while at + (size := int.from_bytes(data[at + 8:at + 12], "little")) < len(data):
+                at += size
+            return 9 in data[at + 48::64]
+        config = self.dir / "n1/ringfort.yaml"
+        text = config.read_text()
+        config.write_text(text.replace("storage: {", "storage: {compaction_bandwidth: 64KiB/s, "))
+        self.cli("config", "reload")
+        assert self.call(0, "POST", "/admin/v1/compactions").ok
+        until(lambda: any(map(has_resume, self.dir.glob("n1/data/p*/manifest"))))
+        self.cli("dev", "kill", "n1")
+        assert any(map(has_resume, self.dir.glob("n1/data/p*/manifest")))
+        config.write_text(text)
+
     def make(self):
         self.start()
         expected = {"token": None if self.early else self.define()}
@@ -268,7 +288,10 @@ class Maker:
         until(lambda: sum(self.metric(node, "ringfort_hints_stored_total") for node in (0, 1)) >= 5)
         expected["items"]["default"] |= self.read_all()["default"]
         time.sleep(1.5)
-        self.cli("dev", "kill", "n1")
+        if self.has_pieces:
+            self.interrupt_compaction()
+        else:
+            self.cli("dev", "kill", "n1")
         self.cli("dev", "kill", "n2")
         return expected | {"keyed": self.keyed, "completed": self.completed, "made_at_ms": int(time.time() * 1000), "port": PORT}
 
@@ -339,7 +362,7 @@ def keep(kind, programs, release, archive):
 
 def main():
     release, programs, here = sys.argv[1], pathlib.Path(sys.argv[2]), pathlib.Path(__file__).parent
-    if keep(Maker, programs, release, here / f"{release}.tar.gz").has_feed:
+    if keep(Maker, programs, release, here / f"{release}.tar.gz").has_feed and "-" not in release:
         keep(RegionsMaker, programs, release, here / f"regions/{release}.tar.gz")
 
 
