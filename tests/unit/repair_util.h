@@ -56,7 +56,8 @@ struct bench {
         uint64_t             at_us;
     } done[DONE_MAX], slow[DONE_MAX];
     uint32_t             n_done, n_slow;
-    uint64_t             slow_us; /* node 2 takes so long to add up all its rows of a range */
+    uint64_t             slow_us;    /* node 2 takes so long to add up all its rows of a range */
+    uint64_t             sum_row_us; /* every node takes so long for each row that it adds up */
     struct rf_view      *view;
     struct rf_plugin_use plugin;
     uint8_t              copies;
@@ -325,6 +326,7 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
     struct rf_buf        buf = {0};
     struct rf_store_done done = {.kind = op->kind, .status = RF_STORE_STORED, .tag = op->tag};
     struct rf_marks    **marks = &store->marks[op->partition];
+    uint32_t             scanned_before = store->n_rows_scanned;
     assert_true(op->table != 0 || op->kind == RF_STORE_LIST_LOSSES); /* as the real store */
     if (op->kind == RF_STORE_INGEST) {
         take(bench, node, op);
@@ -373,10 +375,16 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
     }
     rf_buf_fini(&buf);
     assert_true(bench->n_done < DONE_MAX);
-    if (bench->slow_us != 0 && node == 2 && op->kind == RF_STORE_SCAN && op->partition == 0 &&
-        op->as.scan.exact) {
+    uint64_t takes_us = 0;
+    if (op->kind == RF_STORE_SCAN && op->as.scan.gather == RF_GATHER_SUMS) {
+        takes_us = (store->n_rows_scanned - scanned_before) * bench->sum_row_us;
+    }
+    if (node == 2 && op->kind == RF_STORE_SCAN && op->partition == 0 && op->as.scan.exact) {
+        takes_us += bench->slow_us;
+    }
+    if (takes_us != 0) {
         bench->slow[bench->n_slow].node = node;
-        bench->slow[bench->n_slow].at_us = bench->cluster.now.mono_us + bench->slow_us;
+        bench->slow[bench->n_slow].at_us = bench->cluster.now.mono_us + takes_us;
         bench->slow[bench->n_slow++].done = done;
         return;
     }

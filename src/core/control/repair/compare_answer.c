@@ -6,6 +6,7 @@
 
 #define ANSWER_US 60000000u /* a question is given up when the store has not answered for so long */
 #define COPY_BYTES_MIN (32u * 1024)
+#define SUM_STEP_BYTES (4u << 20) /* that the sum of a copy reads between two checks of its count */
 #define PACE_MAX_US                                                                                \
     4000000u /* an answer waits no longer for bandwidth: who asks must not give up */
 
@@ -542,7 +543,12 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare)
                                          .ignore_losses = compare->responder.lost_too,
                                          .only_volatile = compare->responder.salvages,
                                          .spans = rf_buf_slice(&compare->spans)}};
-    if (!sums) { /* sums have no limit: summed_copy keeps their pace */
+    if (sums) {
+        /* The asking node's few rows may be spread over gigabytes of ours. Once we have counted more rows than it has, the sums
+         * are known to differ. summed_copy keeps their pace. */
+        compare->survey.max_rows = rf_sum_at(rf_buf_slice(&compare->sums), 0).rows;
+        op.as.scan.max_bytes = SUM_STEP_BYTES;
+    } else {
         bool records = compare->responder.kind == RF_COMPARE_RECORDS;
         op.as.scan.max_bytes = rf_compare_max_bytes(
             control, records ? RF_COMPARE_RECORD_BYTES : copy_bytes(control, compare->table));
@@ -762,6 +768,7 @@ void rf_compare_question(struct rf_control *control, const struct rf_message *me
     compare->table = body.table;
     compare->window = body.window;
     compare->survey.share = body.share;
+    compare->survey.max_rows = 0;
     compare->responder.kind = body.kind;
     compare->responder.lost_too = body.more;
     compare->responder.salvages = body.digest == RF_COPY_SALVAGES;

@@ -92,7 +92,7 @@ static bool is_paced(const struct rf_survey *survey)
 {
     const struct rf_store_op *op = &survey->op;
     return op->kind == RF_STORE_SCAN && op->as.scan.gather == RF_GATHER_SUMS &&
-           op->as.scan.max_bytes != 0;
+           op->as.scan.max_bytes != 0 && survey->max_rows == 0;
 }
 
 /* How many partitions are asked at a time. Where the answer follows from memory they are asked at once, since waking the
@@ -440,6 +440,12 @@ static void scanned(struct rf_control *control, struct rf_survey *survey, uint32
         add_ids(survey, scan->gathered);
     } else if (done->status == RF_STORE_FOUND) {
         rf_buf_append_slice(&survey->found, scan->gathered);
+    }
+    if (survey->max_rows != 0 && asked->gather == RF_GATHER_SUMS &&
+        rf_sums_total(rf_buf_slice(&survey->found)).rows > survey->max_rows) {
+        survey->more = true;
+        finish(control, survey, false);
+        return;
     }
     if (is_paced(survey) && scan->read_bytes != 0 && rest_after(control, survey, scan)) {
         return;

@@ -34,7 +34,10 @@ struct rf_survey {
     uint32_t           n_open;      /* operations under way */
     uint64_t           answered_us; /* when the last one ended */
 
-    /* Sums with max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
+    /* Set by the caller: sums end, incomplete, as soon as they count more rows than this, and are not paced. 0: no limit. */
+    uint64_t max_rows;
+
+    /* Other sums with max_bytes are *paced*: the survey rests after each answer, as the node's bandwidth demands. */
     bool
         may_give_up; /* set by the caller: it ends with `more` when it has used up its time for rests */
     uint64_t rests_end_us; /* it rests no more from then on */

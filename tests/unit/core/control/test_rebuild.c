@@ -358,6 +358,31 @@ static void a_paced_copy_takes_small_steps(void **state)
     stop(bench);
 }
 
+/* The replica has taken a few more writes than one question can list, so its first chunk covers most of the partition. Its partners
+ * would need longer than any timeout to add up all their rows there, as with 60 GB in a partition. */
+static void a_few_own_rows_do_not_stall_a_large_copy(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    command(bench, RF_REPAIR_PAUSE);
+    for (uint32_t node = 0; node < NODES; node++) {
+        bench->cluster.controls[node]->config.message_ids = 16;
+        bench->cluster.controls[node]->config.message_bytes = 1000;
+    }
+    lose_partition(bench, 1, 3);
+    for (uint32_t i = 0; i < 6000; i++) {
+        write_item(bench, i, i < 100 ? 7 : 5, 10);
+    }
+    bench->row_bytes = 1 << 20;
+    bench->sum_row_us = 250000;
+    for (uint32_t i = 0; bench->stores[1].loss.id != 0; i++) {
+        assert_in_range(i, 0, 1800);
+        seconds(bench, 1);
+    }
+    assert_in_range(bench->stores[1].n, 1400, 1700);
+    stop(bench);
+}
+
 /* A rebuild has waited for a partner. While its rows come, the status has their progress and the time left, not the former reason. */
 static void a_running_rebuild_shows_its_progress(void **state)
 {
@@ -516,6 +541,7 @@ int main(void)
         cmocka_unit_test(a_volatile_loss_leaves_witnesses),
         cmocka_unit_test(a_slow_copy_keeps_young_rows),
         cmocka_unit_test(a_paced_copy_takes_small_steps),
+        cmocka_unit_test(a_few_own_rows_do_not_stall_a_large_copy),
         cmocka_unit_test(each_partner_sets_the_pace),
         cmocka_unit_test(partners_share_the_sending),
         cmocka_unit_test(one_copy_ends_the_losses_that_it_covers),
