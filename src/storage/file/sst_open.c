@@ -332,6 +332,33 @@ static struct rf_result load_parts(struct rf_sst *sst)
     return old && sst->info.bloom_size != 0 ? load_old_filter(sst) : rf_result(RF_OK);
 }
 
+static uint64_t count_index_bytes(const struct rf_sst *sst)
+{
+    uint64_t indexes =
+        sst->n_sections * rf_sst_index_memory(0) + sst->info.n_blocks * sizeof(struct rf_sst_fence);
+    for (uint32_t i = 0; sst->separators != NULL && i < sst->n_sections; i++) {
+        /* About: the keys, and 4 bytes for the place of each. */
+        indexes += sst->sections[i].index_size -
+                   (uint64_t)rf_sst_section_blocks(sst, i) * (RF_SST_INDEX_ENTRY - 4);
+    }
+    return sst->old_indexes != NULL ? 0 : indexes + sst->info.bloom_size;
+}
+
+static uint64_t estimate_largest_block(const struct rf_sst *sst)
+{
+    uint64_t largest = 0, begin = 0;
+    for (uint32_t i = 0; sst->old_indexes == NULL && i < sst->n_sections; i++) {
+        const struct rf_sst_section *section = &sst->sections[i];
+        largest = section->index_offset - begin > largest ? section->index_offset - begin : largest;
+        begin = section->index_offset + section->index_size + section->filter_size;
+    }
+    uint64_t ratio = sst->info.raw_bytes / sst->info.file_size;
+    uint64_t mean = sst->info.raw_bytes / sst->info.n_blocks;
+    largest *= ratio > 1 ? ratio : 1;
+    largest = largest > mean ? largest : mean;
+    return largest < RF_SST_BLOCK_MAX ? largest : RF_SST_BLOCK_MAX;
+}
+
 struct rf_result rf_sst_open_or_why(struct rf_fs fs, const char *path, uint64_t file,
                                     struct rf_sst **ret_sst, struct rf_sst_fault *ret_why)
 {
@@ -360,6 +387,8 @@ struct rf_result rf_sst_open_or_why(struct rf_fs fs, const char *path, uint64_t 
         rf_sst_close(sst);
         return result;
     }
+    sst->index_bytes = count_index_bytes(sst);
+    sst->largest_block = estimate_largest_block(sst);
     *ret_sst = sst;
     return rf_result(RF_OK);
 }
@@ -420,29 +449,12 @@ size_t rf_sst_memory(const struct rf_sst *sst)
 
 uint64_t rf_sst_index_bytes(const struct rf_sst *sst)
 {
-    uint64_t indexes =
-        sst->n_sections * rf_sst_index_memory(0) + sst->info.n_blocks * sizeof(struct rf_sst_fence);
-    for (uint32_t i = 0; sst->separators != NULL && i < sst->n_sections; i++) {
-        /* About: the keys, and 4 bytes for the place of each. */
-        indexes += sst->sections[i].index_size -
-                   (uint64_t)rf_sst_section_blocks(sst, i) * (RF_SST_INDEX_ENTRY - 4);
-    }
-    return sst->old_indexes != NULL ? 0 : indexes + sst->info.bloom_size;
+    return sst->index_bytes;
 }
 
 uint64_t rf_sst_largest_block(const struct rf_sst *sst)
 {
-    uint64_t largest = 0, begin = 0;
-    for (uint32_t i = 0; sst->old_indexes == NULL && i < sst->n_sections; i++) {
-        const struct rf_sst_section *section = &sst->sections[i];
-        largest = section->index_offset - begin > largest ? section->index_offset - begin : largest;
-        begin = section->index_offset + section->index_size + section->filter_size;
-    }
-    uint64_t ratio = sst->info.raw_bytes / sst->info.file_size;
-    uint64_t mean = sst->info.raw_bytes / sst->info.n_blocks;
-    largest *= ratio > 1 ? ratio : 1;
-    largest = largest > mean ? largest : mean;
-    return largest < RF_SST_BLOCK_MAX ? largest : RF_SST_BLOCK_MAX;
+    return sst->largest_block;
 }
 
 const uint64_t *rf_sst_samples(const struct rf_sst *sst, uint32_t *ret_n)

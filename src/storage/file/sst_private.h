@@ -66,13 +66,14 @@ struct rf_sst {
 
     struct rf_slice *
         separators; /* one for each section, empty unless it continues a token; NULL: the file has none */
-    struct rf_largest_groups         *largest; /* may be NULL */
-    uint32_t                          n_sections, n_samples;
-    uint64_t                         *samples;
-    size_t                            memory;
-    struct rf_cached_file             file;
-    struct rf_sst_info                info;
-    atomic_bool                       filter_damaged;
+    struct rf_largest_groups *largest; /* may be NULL */
+    uint32_t                  n_sections, n_samples;
+    uint64_t                 *samples;
+    size_t                    memory;
+    uint64_t                  index_bytes, largest_block; /* computed once, when it is opened */
+    struct rf_cached_file     file;
+    struct rf_sst_info        info;
+    atomic_bool               filter_damaged;
     _Atomic(struct rf_sst_given_up *) given_up; /* the owner adds to the list */
 };
 

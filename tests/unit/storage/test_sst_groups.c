@@ -155,6 +155,22 @@ static void ranks_groups_by_rows_or_bytes(void **state)
     }
 }
 
+/* A request thread asks all its files for these sizes, and a terabyte has millions of sections. Method: the sections are taken away. */
+static void sizes_need_no_walk_over_sections(void **state)
+{
+    struct rf_disk        *disk = rf_disk_new(1);
+    struct rf_sst         *sst = make_file(disk, grouped, N_ROWS, 7);
+    struct rf_sst_section *sections = sst->sections;
+    uint64_t               file_size = rf_sst_info(sst)->file_size;
+    (void)state;
+    sst->sections = NULL;
+    assert_in_range(rf_sst_index_bytes(sst), rf_sst_info(sst)->bloom_size + 1, file_size / 10);
+    assert_in_range(rf_sst_largest_block(sst), 2048, file_size / 2);
+    sst->sections = sections;
+    rf_sst_close(sst);
+    rf_disk_free(disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +179,7 @@ int main(void)
         cmocka_unit_test(checks_find_a_wrong_separating_key),
         cmocka_unit_test(files_without_groups_keep_their_bytes),
         cmocka_unit_test(ranks_groups_by_rows_or_bytes),
+        cmocka_unit_test(sizes_need_no_walk_over_sections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
