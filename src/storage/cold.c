@@ -138,15 +138,24 @@ struct rf_result rf_cold_wait(struct rf_store *store, const struct rf_store_op *
     return rf_result(RF_PENDING);
 }
 
-/* Takes a reference to all files of the part, also to those already searched: their faults are noted at the end. */
+/* Takes a reference to the files that the look-up visits, also to those already searched: their faults are noted at the end.
+ * From here on, `lookup.from` is a position among these files. */
 static bool take_files(struct cold_lookup *one, const struct rf_part *part)
 {
+    const struct rf_search *search = &one->lookup.search;
+    uint32_t                n = 0, n_searched = 0;
     rf_assert(one->lookup.from <= part->n_files);
-    if (part->n_files == 0) {
+    for (uint32_t i = 0; (i = rf_search_next_file(search, part, i)) < part->n_files; i++) {
+        n++;
+        n_searched += i < one->lookup.from;
+    }
+    one->lookup.from = n_searched;
+    if (n == 0) {
         return true;
     }
-    one->files = RF_NEW_ARRAY(struct rf_data_file *, part->n_files);
-    for (uint32_t i = 0; i < part->n_files && one->files != NULL; i++) {
+    one->files = RF_NEW_ARRAY(struct rf_data_file *, n);
+    for (uint32_t i = 0; one->n_files < n && one->files != NULL; i++) {
+        i = rf_search_next_file(search, part, i);
         part->files[i]->refs++;
         one->files[one->n_files++] = part->files[i];
     }

@@ -223,8 +223,10 @@ bool rf_search_file(struct rf_search *search, struct rf_data_file *file,
 /* Asks the files until one must be read from the disk; false: that is number *ret_file. */
 static bool search_files(struct rf_search *search, const struct rf_part *part, uint32_t *ret_file)
 {
-    for (uint32_t i = 0; i < part->n_files; i++) {
-        if (!rf_search_file(search, part->files[i], NULL)) {
+    for (uint32_t i = 0; (i = rf_search_next_file(search, part, i)) < part->n_files; i++) {
+        if (part->bounds[i].max_hlc < search->floor_hlc) {
+            search->skipped++;
+        } else if (!rf_search_file(search, part->files[i], NULL)) {
             *ret_file = i;
             return false;
         }
@@ -339,8 +341,8 @@ enum rf_find rf_tables_search(struct rf_tables *tables, const struct rf_store_ta
     if (part->active != NULL && is_too_old(search, part->active)) {
         rf_memtable_expect(part->active, search->token); /* only a write has a floor by now */
     }
-    for (uint32_t i = 0; i < part->n_files; i++) {
-        if (rf_sst_max_hlc(part->files[i]->sst) >= search->floor_hlc) {
+    for (uint32_t i = 0; (i = rf_part_next_covering(part, i, search->token)) < part->n_files; i++) {
+        if (part->bounds[i].max_hlc >= search->floor_hlc) {
             rf_sst_prefetch(part->files[i]->sst, tables->block_cache, search->token,
                             search->key_hash);
         }

@@ -57,6 +57,13 @@ bool rf_find_room_take(struct rf_find_room *room, const struct rf_find_room *fro
  * memtables without newer ones are not asked (D1, D7); NULL: all matter. @param room not in use by another look-up. */
 void rf_search_init(struct rf_search *search, struct rf_find_room *room, uint64_t token,
                     struct rf_slice key, const struct rf_row *floor);
+/* The first file of the part from position `at` on that the look-up visits; n_files: there is none. A part may have hundreds of files,
+ * of which only a few cover the token. A traced look-up visits all, because it reports why each was left out. Thread: owner. */
+static inline uint32_t rf_search_next_file(const struct rf_search *search,
+                                           const struct rf_part *part, uint32_t at)
+{
+    return search->traced ? at : rf_part_next_covering(part, at, search->token);
+}
 /* Asks one file, unless its versions or its filter make that needless. False: the block is not in memory, and the
  * look-up may not wait for the disk. Thread: any. Blocks: reads a block.
  * @param lead what the cache knew of the key in this file; NULL: nothing */

@@ -193,6 +193,11 @@ struct rf_result rf_part_reserve(struct rf_part *part, uint32_t n)
             return rf_result(RF_NO_MEMORY);
         }
         part->files = grown;
+        struct rf_file_bounds *bounds = rf_mem_realloc(part->bounds, sizeof(*bounds) * cap);
+        if (bounds == NULL) {
+            return rf_result(RF_NO_MEMORY);
+        }
+        part->bounds = bounds;
         part->cap_files = cap;
     }
     return rf_result(RF_OK);
@@ -215,16 +220,20 @@ static void give_up_blocks(const struct rf_part *part, struct rf_data_file *file
 
 void rf_part_insert(struct rf_part *part, struct rf_data_file *file)
 {
-    uint32_t at = 0;
+    const struct rf_sst_info *info = rf_sst_info(file->sst);
+    uint32_t                  at = 0;
     rf_assert(part->n_files < part->cap_files);
-    rf_assert(rf_sst_info(file->sst)->table == part->table->id);
+    rf_assert(info->table == part->table->id);
     while (at < part->n_files && part->files[at]->number > file->number) {
         at++;
     }
     rf_assert(at == part->n_files || part->files[at]->number != file->number);
     memmove(&part->files[at + 1], &part->files[at],
             sizeof(struct rf_data_file *) * (part->n_files - at));
+    memmove(&part->bounds[at + 1], &part->bounds[at], sizeof(*part->bounds) * (part->n_files - at));
     part->files[at] = file;
+    part->bounds[at] = (struct rf_file_bounds){info->first_token,
+                                               info->last_token - info->first_token, info->max_hlc};
     part->n_files++;
     give_up_blocks(part, file);
 }
@@ -240,6 +249,7 @@ void rf_part_remove(struct rf_part *part, const struct rf_data_file *file)
     part->n_files--;
     memmove(&part->files[at], &part->files[at + 1],
             sizeof(struct rf_data_file *) * (part->n_files - at));
+    memmove(&part->bounds[at], &part->bounds[at + 1], sizeof(*part->bounds) * (part->n_files - at));
 }
 
 void rf_part_copy_resumes(struct rf_part *part)

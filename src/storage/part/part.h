@@ -53,6 +53,13 @@ struct rf_data_file {
     struct rf_data_file *next_retired; /* job/trim.c: it was merged away, and is still being read */
 };
 
+/* The token range and newest version of a file. A part keeps them in one array, so that a look-up can rule out a file without visiting it. */
+struct rf_file_bounds {
+    uint64_t first_token;
+    uint64_t width; /* the last token minus the first */
+    uint64_t max_hlc;
+};
+
 /* What the tables of a partition share. */
 struct rf_partition {
     uint32_t              number;
@@ -157,7 +164,8 @@ struct rf_part {
     struct rf_memtable    *frozen; /* being flushed, or waiting for the next try */
     bool                   active_pins, frozen_pins; /* they hold rows of earlier runs' logs */
     bool flushed_early; /* such rows were flushed while others stayed: a restart replays both */
-    struct rf_data_file  **files; /* newest first */
+    struct rf_data_file  **files;  /* newest first */
+    struct rf_file_bounds *bounds; /* one for each of `files` */
     uint32_t               n_files, cap_files;
     struct rf_losses       losses;
     struct rf_marks       *marks;  /* NULL: nothing is known to be equal on other nodes */
@@ -290,6 +298,15 @@ RF_CHECKED struct rf_result rf_part_reserve(struct rf_part *part, uint32_t n);
 /* Inserts the file, newest first. Call rf_part_reserve before. */
 void rf_part_insert(struct rf_part *part, struct rf_data_file *file);
 void rf_part_remove(struct rf_part *part, const struct rf_data_file *file);
+/* The first file from position `at` on whose tokens include this one; n_files: there is none. Each run has at most one such file. */
+static inline uint32_t rf_part_next_covering(const struct rf_part *part, uint32_t at,
+                                             uint64_t token)
+{
+    while (at < part->n_files && token - part->bounds[at].first_token > part->bounds[at].width) {
+        at++;
+    }
+    return at;
+}
 /* Gives the files their `resume` from the manifest, which no job may hold. */
 void rf_part_copy_resumes(struct rf_part *part);
 /* Do the rows that the part lacks come back without help? They do after a restore, and after the crash of a volatile engine. */

@@ -142,6 +142,7 @@ static void fini_part(struct rf_part *part)
         rf_data_file_drop(part->files[i]);
     }
     rf_mem_free(part->files);
+    rf_mem_free(part->bounds);
     for (uint32_t i = 0; i < part->engine.n_export; i++) {
         rf_data_file_drop(part->engine.export[i]); /* the next start deletes it */
     }
@@ -250,6 +251,8 @@ static void check_part(const struct rf_part *part)
         rf_assert(file->refs != 0);
         rf_assert(info->table == part->table->id && info->partition == partition->number);
         rf_assert(info->file == file->number && info->first_token <= info->last_token);
+        rf_assert(part->bounds[i].first_token == info->first_token &&
+                  part->bounds[i].width == info->last_token - info->first_token);
         rf_assert(i == 0 || part->files[i - 1]->number > file->number);
         /* The manifest belongs to the job while there is one. */
         rf_assert(partition->busy || rf_manifest_holds(&partition->manifest, file->number));

@@ -218,7 +218,8 @@ static void files_left_out(void **state)
     put(store, "k9", 300, "above everything"); /* D7: no look-up is necessary */
     struct rf_store_stats after = rf_store_stats(store);
     assert_int_equal(before.files_asked, after.files_asked);
-    assert_int_equal(before.files_skipped + 2, after.files_skipped);
+    /* The second file has only k7, so its token range already rules it out. */
+    assert_int_equal(before.files_skipped + 1, after.files_skipped);
     assert_true(after.bloom_negatives != 0);
     struct rf_row row = row_of("k7", 120, "refused");
     assert_int_equal(RF_STORE_NEWER, apply_row(store, TEST_TABLE, &row, RF_APPLY_REFUSE_IF_NEWER));

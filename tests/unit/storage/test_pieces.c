@@ -218,6 +218,23 @@ static struct node *node_with_three_runs(void)
     return node;
 }
 
+static uint64_t count_visits(const struct node *node)
+{
+    struct rf_store_stats stats = rf_store_stats(node->store);
+    return stats.files_asked + stats.files_skipped + stats.bloom_negatives;
+}
+
+static void a_lookup_visits_one_file_of_each_run(void **state)
+{
+    (void)state;
+    struct node *node = node_with_three_runs();
+    uint64_t     before = count_visits(node);
+    check_keys(node, 0, 100);
+    write_keys(node, 0, 100, false);
+    assert_in_range(count_visits(node) - before, 100, 200 * 3);
+    free_node(node);
+}
+
 /* ---- Pieces ------------------------------------------------------------------------------- */
 
 static void a_restart_repeats_one_piece_at_most(void **state)
@@ -479,6 +496,7 @@ static int unload(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lookup_visits_one_file_of_each_run),
         cmocka_unit_test(a_restart_repeats_one_piece_at_most),
         cmocka_unit_test(no_commit_brings_a_deleted_row_back),
         cmocka_unit_test(flushes_and_small_compactions_do_not_wait),
