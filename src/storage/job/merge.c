@@ -50,7 +50,8 @@ void rf_merge_update_score(struct rf_jobs *jobs, struct rf_part *part)
 
 void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part)
 {
-    if (part->n_files == 0 && part->work.score == 0) {
+    const struct rf_part_work *work = &part->work;
+    if (part->n_files == 0 && work->score == 0 && !work->major && work->unfinished_bytes == 0) {
         return; /* there is nothing to merge, and the search for a merge passes all parts */
     }
     part->work.look = true;

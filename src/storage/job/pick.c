@@ -110,15 +110,48 @@ static bool admit(struct rf_pick *pick, uint64_t max_bytes)
     return (pick->n != 0 && pick->bytes <= max_bytes) || take_back(pick);
 }
 
+uint64_t rf_pick_room(const struct rf_pick *pick, enum rf_sst_codec codec)
+{
+    uint64_t bytes = 0, token = pick->output.token;
+    for (uint32_t i = 0; i < pick->n; i++) {
+        const struct rf_sst_info *info = rf_sst_info(pick->inputs[i]->sst);
+        double                    share = token <= info->first_token ? 1
+                                          : token >= info->last_token
+                                              ? 0
+                                              : (double)(info->last_token - token) /
+                                 (double)(info->last_token - info->first_token);
+        bytes += (uint64_t)(share * (double)rf_merge_room(info, codec));
+    }
+    return bytes;
+}
+
+/* The output that pieces write before input files go: up to one file of each run, without its garbage. */
+static uint64_t room_ahead(const struct picker *self)
+{
+    const struct rf_pick         *pick = self->pick;
+    const struct rf_part_garbage *garbage = &self->part->garbage;
+    uint64_t                      bytes = 0, of_run = 0;
+    for (uint32_t i = 0; i < pick->n; i++) {
+        uint64_t room = room_for(self, pick->inputs[i]);
+        of_run = i != 0 && rf_run_continues(pick->inputs[i - 1], pick->inputs[i]) ? of_run : 0;
+        bytes += room > of_run ? room - of_run : 0;
+        of_run = room > of_run ? room : of_run;
+    }
+    uint64_t share =
+        pick->reclaims ? (garbage->hidden_bytes + garbage->dead_bytes) * 1000 / (garbage->bytes + 1)
+                       : 0;
+    return share < 1000 ? bytes * (1000 - share) / 1000 : 0;
+}
+
+/* A compaction that stops halfway for lack of space keeps both its inputs and its output. So a new one needs room to finish. */
 static bool fits(const struct picker *self)
 {
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < self->pick->n; i++) {
-        bytes += room_for(self, self->pick->inputs[i]);
-    }
-    return bytes <= self->limits->free_bytes ||
-           (self->pick->in_pieces &&
-            rf_part_file_max(self->part, self->place->home) <= self->limits->free_bytes / 2);
+    const struct rf_pick *pick = self->pick;
+    uint64_t              free_bytes = self->limits->free_bytes;
+    uint64_t              ahead = pick->output.token == 0 ? room_ahead(self) : 0;
+    return rf_pick_room(pick, self->part->table->policy.codec) <= free_bytes ||
+           (pick->in_pieces && ahead <= free_bytes &&
+            rf_part_file_max(self->part, self->place->home) <= (free_bytes - ahead) / 2);
 }
 
 /* ---- Single files ------------------------------------------------------------------------- */

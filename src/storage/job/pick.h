@@ -45,6 +45,8 @@ struct rf_pick {
  * ret_pick->n is 0 if there is nothing to do now. False without memory. The caller frees ret_pick->inputs in both cases. */
 bool rf_pick(const struct rf_part *part, const struct rf_place *place,
              const struct rf_pick_limits *limits, struct rf_pick *ret_pick);
+/* The disk space for the rows of the inputs that no piece has passed yet, if their tokens are evenly spread. */
+uint64_t rf_pick_room(const struct rf_pick *pick, enum rf_sst_codec codec);
 /* May a job take the file as an input? */
 bool rf_pick_may_merge(const struct rf_data_file *file, const struct rf_place *place);
 /* Are there files whose rows the part's instance has got, and which may go? */

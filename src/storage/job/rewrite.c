@@ -71,7 +71,8 @@ static bool init_outputs(struct rf_job *job)
         self->outputs.run_bytes += is_output ? rf_sst_info(part->files[i]->sst)->file_size : 0;
     }
     self->filter.piece = pick->in_pieces && bytes > file_max ? &self->merge : NULL;
-    self->room = pick->n == 0 || pick->drop ? 0 : self->filter.piece != NULL ? file_max : bytes;
+    self->room = pick->drop ? 0 : rf_pick_room(pick, self->filter.policy.codec);
+    self->room = self->filter.piece != NULL && file_max < self->room ? file_max : self->room;
     return rf_outputs_init(&self->outputs, job->home, job->part->partition,
                            self->filter.piece != NULL ? file_max : bytes, RF_OUTPUTS_MAX);
 }
