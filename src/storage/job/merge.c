@@ -128,7 +128,8 @@ static void set_unfinished(struct rf_jobs *jobs, struct rf_part *part, uint64_t 
     }
 }
 
-/* A merge that was given up is repeated. A failure ends the major compaction, and the operator gets the reason. */
+/* A merge that was given up is repeated. A failure, also of the unfinished compaction that it waits for, ends the major compaction,
+ * and the operator gets the reason. */
 static void advance_major(struct rf_part_work *work, const struct rf_rewrite *self,
                           struct rf_result result)
 {
@@ -154,7 +155,7 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
     if (self->filter.drops_former) {
         rf_former_end(job->part);
     }
-    if (self->pick.major) {
+    if (self->pick.major || (self->pick.output.token != 0 && !rf_ok(result))) {
         advance_major(&job->part->work, self, result);
     }
     if (!rf_ok(result)) {

@@ -62,7 +62,7 @@ static bool init_outputs(struct rf_job *job)
     self->outputs = (struct rf_outputs){
         .policy = &self->filter.policy,
         .file_max = file_max - (has_groups ? file_max / 2 : group_margin(pick, file_max)),
-        .split = pick->output.max_bytes,
+        .split = rf_part_bound_size(part, pick->output.max_bytes),
         .run_max = pick->output.max_bytes > run_min ? pick->output.max_bytes : run_min,
         .run = pick->output.run,
         .level = pick->output.level};

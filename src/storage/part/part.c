@@ -235,6 +235,7 @@ void rf_part_insert(struct rf_part *part, struct rf_data_file *file)
     part->bounds[at] = (struct rf_file_bounds){info->first_token,
                                                info->last_token - info->first_token, info->max_hlc};
     part->n_files++;
+    part->partition->file_bytes += info->file_size;
     give_up_blocks(part, file);
 }
 
@@ -247,6 +248,7 @@ void rf_part_remove(struct rf_part *part, const struct rf_data_file *file)
     rf_assert(at < part->n_files);
     rf_instance_note_drop(part->instance);
     part->n_files--;
+    part->partition->file_bytes -= rf_sst_info(file->sst)->file_size;
     memmove(&part->files[at], &part->files[at + 1],
             sizeof(struct rf_data_file *) * (part->n_files - at));
     memmove(&part->bounds[at], &part->bounds[at + 1], sizeof(*part->bounds) * (part->n_files - at));

@@ -68,6 +68,7 @@ struct rf_partition {
     struct rf_scrub_place scrub;       /* the owner thread's copy of the manifest's */
     uint64_t              scrub_at_ms; /* its next step, by the monotonic clock */
     uint64_t              last_loss;   /* highest number of a loss, in all tables */
+    uint64_t              file_bytes;  /* of all tables */
     bool lost; /* rows of all tables are lost, also of those that are not known yet */
     bool
         restored; /* rows are being gathered after a restore: also those of tables that are not known yet */

@@ -66,9 +66,14 @@ uint64_t rf_part_file_bytes(const struct rf_part *part)
     return bytes;
 }
 
+uint64_t rf_part_bound_size(const struct rf_part *part, uint64_t bytes)
+{
+    uint64_t least = part->partition->file_bytes / FULL_FILES_MAX;
+    return bytes == 0 || bytes > least ? bytes : least;
+}
+
 uint64_t rf_part_file_max(const struct rf_part *part, const struct rf_home *home)
 {
-    uint64_t least = rf_part_file_bytes(part) / FULL_FILES_MAX;
-    uint64_t most = home->config.file_max;
-    return most == 0 ? UINT64_MAX : most > least ? most : least;
+    return home->config.file_max == 0 ? UINT64_MAX
+                                      : rf_part_bound_size(part, home->config.file_max);
 }

@@ -44,7 +44,9 @@ static inline bool rf_runs_overlap(const struct rf_file_run *a, const struct rf_
                rf_sst_info(a->files[a->n - 1]->sst)->last_token;
 }
 
-/* The size at which the part's files end: storage.file_max, unless the part would get too many. UINT64_MAX: no limit. */
+/* Raises a size at which files are to end, if the partition would otherwise get too many. 0 stays 0. */
+uint64_t rf_part_bound_size(const struct rf_part *part, uint64_t bytes);
+/* The size at which the part's files end: storage.file_max, bounded as above. UINT64_MAX: no limit. */
 uint64_t rf_part_file_max(const struct rf_part *part, const struct rf_home *home);
 uint64_t rf_part_file_bytes(const struct rf_part *part);
 

@@ -160,6 +160,30 @@ static void a_compaction_does_not_fill_the_disk_and_stop(void **state)
     assert_int_equal(0, node->store->jobs.merge.unfinished_bytes);
 }
 
+/* The operator gets the failure. The compaction would otherwise wait until somebody frees space. */
+static void a_major_compaction_fails_behind_one_without_room(void **state)
+{
+    struct node *node = *state;
+    write_run(node, 0, 1000);
+    write_run(node, 1000, 2000);
+    begin_compaction(node);
+    leave_free(node, FILE_MAX / 4);
+    rf_store_request_compaction(node->store);
+    assert_int_equal(1, wait_seconds(node, 60));
+    assert_false(rf_store_compaction_wanted(node->store));
+}
+
+/* All tables of a partition share one manifest, which can list only so many files. */
+static void files_grow_before_a_partition_has_too_many(void **state)
+{
+    struct node   *node = *state;
+    struct rf_part other = {.partition = part_of(node)->partition};
+    write_run(node, 0, 2000);
+    node->db->home.config.file_max = 16;
+    assert_int_equal(rf_part_file_bytes(part_of(node)) / 4096,
+                     rf_part_file_max(&other, &node->db->home));
+}
+
 int main(void)
 {
     rf_log_setup((enum rf_log_level)(RF_LOG_ERROR + 1), NULL); /* jobs fail on a full disk */
@@ -171,6 +195,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_compaction_that_fitted_at_first_is_finished, open_node,
                                         close_node),
         cmocka_unit_test_setup_teardown(a_compaction_does_not_fill_the_disk_and_stop, open_node,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_major_compaction_fails_behind_one_without_room, open_node,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(files_grow_before_a_partition_has_too_many, open_node,
                                         close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
