@@ -8,6 +8,7 @@
 #include "base/name.h"
 
 #define RF_ADDR_MAX 95u /* "host:port" */
+#define RF_NO_ADDR "-"  /* of an owner that gossip does not know, such as a replaced node */
 #define RF_MEMBERS_MAX 4096u
 #define RF_VNODES_MAX 4096u /* of a member */
 

@@ -69,6 +69,7 @@ def test_many_at_once(cluster):
         join_together(cluster, 4)
         cluster.cli("dev", "replace", first[1].name)
     finish(cluster, load)
+    assert not any("event=name_unresolved" in node.log() for node in cluster.nodes), "a replaced node has no address to look up"
     with RetryingLoad(cluster, keys=30, prefix="later") as later:
         later.progress(40)
         leave_together(cluster, first)

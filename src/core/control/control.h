@@ -239,7 +239,7 @@ void rf_control_set_files(struct rf_control *control, const struct rf_map_table 
 /* The present map; epoch 0: none. Valid until the next step. */
 const struct rf_map *rf_control_map(const struct rf_control *control);
 /* What a view is built from: all members, with what the map decides about them (rf_map_fill). Also owners whose entries
- * are not here (yet, or any more): their address is "-". Two of them have one name when a node has returned with an
+ * are not here (yet, or any more): their address is RF_NO_ADDR. Two of them have one name when a node has returned with an
  * empty disk: the former id is LEAVING, the new one ARRIVING.
  * @param ret_members the caller frees it with rf_mem_free. Returns RF_OK or RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_control_placed(const struct rf_control *control,

@@ -671,7 +671,7 @@ static void log_name(const char *address, const struct rf_resolved *resolved)
 {
     if (resolved->failure == 0) {
         rf_log(RF_LOG_INFO, "name_resolved", "address=%s", address);
-    } else {
+    } else if (strcmp(address, RF_NO_ADDR) != 0) {
         rf_log(RF_LOG_WARN, "name_unresolved", "address=%s why=\"%s\" text=\"%s\"", address,
                rf_resolver_why(resolved->failure),
                resolved->n != 0 ? "this node goes on using the last known addresses"

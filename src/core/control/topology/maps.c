@@ -88,7 +88,7 @@ struct rf_result rf_control_placed(const struct rf_control *control, struct rf_m
         if (is_missing(members, &map->members[i])) {
             list[n].node = map->members[i].node;
             memcpy(list[n].name, map->members[i].name, sizeof(list[n].name));
-            list[n].peer_addr[0] = '-'; /* cannot be dialed */
+            memcpy(list[n].peer_addr, RF_NO_ADDR, sizeof(RF_NO_ADDR));
             rf_map_fill(map, &list[n++]);
         }
     }
