@@ -288,7 +288,7 @@ def test_later_formats_are_refused_before_any_write():
         changes = {
             data / "identity": ("9", lambda old: with_format(old, 0, 8, 9)),
             data / "p015/manifest": ("8", lambda old: with_format(old, 0, 16, 8, struct.unpack_from("<I", old, 8)[0])),
-            user_files(data)[0]: ("8", lambda old: with_format(old, len(old) - 200, 8, 8)),
+            user_files(data)[0]: ("9", lambda old: with_format(old, len(old) - 200, 8, 9)),
             segment: ("RFW3", lambda old: old.replace(b"RFW2", b"RFW3")),
         }
         for path, (name, change) in changes.items():

@@ -5,7 +5,7 @@ import pytest
 import ringfort
 from harness.clients import options
 from harness.cluster import Node, each, until
-from harness.engines import define, flush, listed, stats, wait_state
+from harness.engines import define, flush, listed, stats, wait_no_value_in_files, wait_state
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.shipped import offered_time
 from harness.tables import make_table
@@ -38,11 +38,11 @@ def test_updates_work_after_the_item_was_purged(configured, timeout, wait_s):
 
 
 def lose_the_table(cluster):
-    """The rows and their deletes are only in memory, and then all nodes crash."""
+    """The values are only in memory, and then all nodes crash."""
     flush(*cluster.nodes)
     for node in cluster.nodes:
         wait_state(node, "open")
-    until(lambda: not any(stats(node)["files"] for node in cluster.nodes), "no file is left")
+    wait_no_value_in_files(cluster.nodes)
     each(Node.kill, cluster.nodes)
     each(Node.start, cluster.nodes)
     until(lambda: not any(node.request("GET", "/admin/v1/repairs").json()["rebuild"]["losses"] for node in cluster.nodes)
@@ -70,8 +70,9 @@ def test_an_update_revives_no_item_of_a_lost_table(cluster, afterwards):
         assert [store.incr(key, deadline=30) for key in KEYS] == [1] * len(KEYS)
 
 
-def test_a_retry_revives_no_item_of_a_lost_table(cluster):
-    """Nobody knows any more whether the item was deleted, so the outcome of the retry stays unknown."""
+@pytest.mark.parametrize("is_deleted", [False, True], ids=["lost", "deleted"])
+def test_a_retry_revives_no_item_of_a_lost_table(cluster, is_deleted):
+    """Without a tombstone, nobody knows any more whether the item was deleted or replaced, so the outcome of the retry stays unknown."""
     first = cluster.nodes[0]
     assert define(first, "storage-memory").ok
     stamp = until(lambda: offered_time(first, "t"), "the table takes client timestamps")
@@ -80,7 +81,9 @@ def test_a_retry_revives_no_item_of_a_lost_table(cluster):
     def put(key):
         return first.request("PUT", f"/api/v1/tables/t/items/{key}", data="session", headers=writes[key])
     for key in writes:
-        assert put(key).ok and first.delete(key, table="t", w=3).ok
+        assert put(key).ok and (not is_deleted or first.delete(key, table="t", w=3).ok)
     lose_the_table(cluster)
-    assert {key: put(key).json().get("write_outcome") for key in writes} == dict.fromkeys(writes, "unknown")
+    paxos, timestamped = (put(key).json() for key in writes)
+    assert paxos["superseded"] if is_deleted else paxos["write_outcome"] == "unknown"
+    assert timestamped["write_outcome"] == "unknown"
     assert listed(first, "t") == {}

@@ -7,7 +7,7 @@ import pytest
 from harness.backups import backup, run, write
 from harness.cluster import Node, each, until
 from harness.disks import small_disks
-from harness.engines import define, fill, flush, health, listed, stats, wait_healthy, wait_problem, wait_state
+from harness.engines import define, fill, flush, health, listed, stats, wait_healthy, wait_no_value_in_files, wait_problem, wait_state
 from harness.mishaps import launch, wait_idle, wait_ready, wipe
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 
@@ -40,7 +40,7 @@ def items_of(node, table="t"):
 
 @pytest.mark.parametrize("value", [pytest.param(None, marks=pytest.mark.scenario), pytest.param(b"new", marks=pytest.mark.slow)], ids=["deleted", "replaced"])
 def test_what_an_absent_node_has_missed_is_not_undone(configured, value):
-    """Its hints have expired. The files that kept these rows go when it has caught up."""
+    """Its hints have expired. The files that kept these values go when it has caught up."""
     cluster = configured({"repair.hint_window": "1s"})
     *others, absent = cluster.nodes
     fill_memory(cluster)
@@ -54,7 +54,7 @@ def test_what_an_absent_node_has_missed_is_not_undone(configured, value):
     each(Node.kill, others)
     cluster.start_all()
     assert items_of(absent) == {key: one for key, one in (ITEMS | changed).items() if one}
-    until(lambda: not any(stats(node)["files"] for node in cluster.nodes), "no file is left")
+    wait_no_value_in_files(cluster.nodes)
 
 
 @pytest.mark.slow
@@ -82,14 +82,14 @@ def test_rows_that_were_given_up_raise_an_alarm(cluster):
 
 @pytest.mark.slow
 def test_an_older_snapshot_revives_nothing_after_a_crash(cluster, tmp_path):
-    """The deletes were only in memory by then, and the snapshot is younger than tombstone_grace."""
+    """The snapshot is from before the deletes, and younger than tombstone_grace."""
     restored, *others = cluster.nodes
     fill_memory(cluster)
     cluster.ask(restored, "snapshot", "create", "--name", "monday")
     snapshots = [shutil.copytree(path, tmp_path / path.name) for path in (restored.dir / "data/snapshots").glob("*-monday")]
     write(restored, "t", dict.fromkeys(ITEMS))
     settle(cluster.nodes)
-    until(lambda: not any(stats(node)["files"] for node in others), "no file is left")
+    wait_no_value_in_files(others)
     each(Node.kill, cluster.nodes)
     wipe(restored)
     cluster.cli("storage", "restore", *snapshots, "--data-dir", restored.dir / "data")

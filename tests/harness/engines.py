@@ -15,6 +15,11 @@ def stats(node, table="t"):
     return node.request("GET", f"/admin/v1/tables/{table}/stats").json()
 
 
+def wait_no_value_in_files(nodes, table="t"):
+    """The tombstones of an in-memory table stay in files until they are purged."""
+    until(lambda: all((one := stats(node, table))["file_rows"] == one["file_tombstones"] for node in nodes), "no value is left in a file")
+
+
 def wait_state(node, state, table="t"):
     """Returns the table's part of the status. None is the state of a table that has only the built-in engine."""
     def find():
