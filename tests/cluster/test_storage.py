@@ -97,6 +97,19 @@ def test_flushes_rest_beside_clients():
         cluster.close()
 
 
+def test_a_major_compaction_rests_beside_clients():
+    """At full speed it would take the disk and the processors from them, for hours on a large node."""
+    with one_node({"storage.compaction": "off"}) as cluster:
+        node = cluster.nodes[0]
+        for run in range(2):
+            fill(node, f"big{run}", 100, "x" * 100_000)
+            work(node, "flush")
+        assert node.metric("ringfort_background_rests_total") == 0
+        reconfigure(node, {"storage.compaction_bandwidth": "1MiB/s"})  # so that it lasts
+        compaction = node.request("POST", "/admin/v1/compactions").json()
+        until(lambda: node.get("big0/1") is not None and node.metric("ringfort_background_rests_total") != 0, f"{compaction} has rested", 15)
+
+
 @pytest.mark.slow
 def test_paced_merge_leaves_room_for_flushes_and_a_stop():
     """S53, S132: merges pause when `storage.compaction_bandwidth` is used up, while flushes continue. A stop cancels

@@ -14,11 +14,14 @@
 #define TURNS_PER_S 8u /* turns of a merge under storage.compaction_bandwidth, at least */
 
 #define BACKLOG_USUAL 250u     /* up to this rf_store_backlog, jobs take the longest rests */
+#define BACKLOG_MAJOR 500u     /* a major compaction counts as at least this backlog */
 #define BACKLOG_URGENT 750u    /* from here on jobs do not rest */
 #define REST_US_PER_MIB 62500u /* the longest rests, which allow each job 16 MiB/s */
 #define REST_MIN_US 50u        /* a shorter one is not worth a system call */
 
 static void queue_job(struct rf_work_slot *slot);
+static bool is_compacted(struct rf_store_wait *wait, struct rf_shard_host *host,
+                         enum rf_rc failure);
 
 /* A pause that follows from the former bandwidth may last for hours. */
 static void end_pauses(struct rf_shard_host *host)
@@ -62,15 +65,28 @@ bool rf_background_tune(struct rf_task *task, struct rf_thread *thread)
     return true;
 }
 
+/* The backlog that an operator's requests stand for. A flush or a snapshot is short, but a major compaction may take hours. */
+static uint64_t requested_backlog(const struct rf_background *background)
+{
+    uint64_t backlog = 0;
+    for (const struct rf_store_wait *wait = background->waits; wait != NULL; wait = wait->next) {
+        if (wait->kind != RF_WAIT_COMPACTION && wait->is_over != is_compacted) {
+            return BACKLOG_URGENT;
+        }
+        backlog = BACKLOG_MAJOR;
+    }
+    return backlog;
+}
+
 /* While clients use the store, flushes and merges go no faster than they must: a burst of them delays every read and every sync of
- * the log. Their rests shrink with the square of the backlog's distance from BACKLOG_URGENT. An operator's work does not rest. */
+ * the log. Their rests shrink with the square of the backlog's distance from BACKLOG_URGENT. */
 static void adjust_rests(struct rf_shard_host *host)
 {
     struct rf_background *background = &host->background;
     uint64_t              rest_us = 0;
-    if (rf_loop_now(&host->base.loop).mono_us < background->used_until_us &&
-        background->waits == NULL) {
-        uint64_t backlog = rf_store_backlog(host->store);
+    if (rf_loop_now(&host->base.loop).mono_us < background->used_until_us) {
+        uint64_t own = rf_store_backlog(host->store), requested = requested_backlog(background);
+        uint64_t backlog = own > requested ? own : requested;
         uint64_t span = BACKLOG_URGENT - BACKLOG_USUAL;
         uint64_t left = backlog >= BACKLOG_URGENT  ? 0
                         : backlog <= BACKLOG_USUAL ? span
