@@ -232,6 +232,8 @@ void rf_store_set_outage(struct rf_store *store, bool lasts, uint64_t wall_ms);
 bool rf_store_awaits_refill(const struct rf_store *store);
 /* When the engines have stopped: logs the rows that volatile ones have taken with them. False: there are none. Thread: owner. */
 bool rf_store_report_unsaved(const struct rf_store *store);
+/* Logs the repair watermarks that have changed, which otherwise happens once a minute. False: the store has no room, or has failed. */
+bool rf_store_save_all_marks(struct rf_store *store);
 /* The node stops. From now on memtables go to files, and so do the rows of volatile engines; then all instances are closed. That
  * takes jobs of both kinds. */
 void rf_store_stop_engines(struct rf_store *store);

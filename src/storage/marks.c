@@ -71,6 +71,17 @@ static void settle(struct rf_store *store, enum rf_settling what)
     }
 }
 
+bool rf_store_save_all_marks(struct rf_store *store)
+{
+    for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
+        if (part->marks != NULL && rf_marks_unsaved(part->marks) &&
+            save(store, part, true) != RF_STORE_STORED) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void rf_store_save_marks(struct rf_store *store)
 {
     const struct rf_db_config *config = &store->place.home->config;
@@ -81,11 +92,8 @@ void rf_store_save_marks(struct rf_store *store)
         return;
     }
     rf_assert(interval_ms != 0 && store->magic == RF_STORE_MAGIC);
-    for (struct rf_part *part = NULL; (part = rf_tables_next(&store->tables, part)) != NULL;) {
-        if (part->marks != NULL && rf_marks_unsaved(part->marks) &&
-            save(store, part, true) != RF_STORE_STORED) {
-            return; /* with the next group of the log */
-        }
+    if (!rf_store_save_all_marks(store)) {
+        return; /* with the next group of the log */
     }
     self->save_us = now_us + interval_ms * 1000;
     settle(store, RF_SETTLING_READS);

@@ -132,15 +132,14 @@ def test_an_in_memory_table_takes_short_lived_keys_without_end(ends_by):
 
 @pytest.mark.slow
 def test_repair_reads_little_more_than_the_missed_rows():
-    """The missed rows are compacted into the large files, and all nodes restart. So no list in memory has their versions."""
+    """The missed rows are compacted into the large files, and all nodes restart. So no list in memory has their versions.
+    The nodes stop before the next periodic save of their repair watermarks."""
     with Cluster(3, {"repair.hint_window": "100ms", "storage.partitions": 2, "limits.request_timeout": "2s"}) as cluster:
         n1, n2, n3 = cluster.nodes
-        (cluster.dir / "tables.d/short.yaml").write_text("version: 1\ntable: short\ntombstone_grace: 8s\n")
-        cluster.restart()  # from now on the repair watermarks are saved every eight seconds
         load(cluster, n1, 40000, 1000)
-        saved_ms = (time.time() + 14) * 1000
-        until(lambda: all(one["equal_until_ms"] > saved_ms for node in cluster.nodes
-                          for one in node.request("GET", "/admin/v1/repairs").json()["comparisons"]), "the watermarks are saved", 120)
+        loaded_ms = time.time() * 1000
+        until(lambda: all((one["equal_until_ms"] or 0) > loaded_ms for node in cluster.nodes
+                          for one in node.request("GET", "/admin/v1/repairs").json()["comparisons"]), "the replicas are equal", 120)
         n3.stop()
         missed = {f"missed{i}": bytes(1000) for i in range(300)}
         assert all(n1.put(key, value).ok for key, value in missed.items())

@@ -487,6 +487,7 @@ void rf_background_finish(struct rf_shard_host *host)
         uv_run(&host->base.loop.uv, UV_RUN_ONCE);
     }
     rf_background_set_time(host);
+    (void)rf_store_save_all_marks(host->store); /* else repair compares the last minute again */
     rf_store_stop_engines(host->store);
     flush_all(host);
     close_engines(host);
