@@ -305,12 +305,25 @@ struct rf_repair_extent rf_repair_note_marks(struct rf_control *control, uint64_
     return extent;
 }
 
+void rf_repair_note_contact(struct rf_control *control, bool is_equal)
+{
+    struct rf_repair *repair = &control->repair;
+    if (repair->contact_us != 0 &&
+        control->now.mono_us - repair->contact_us >= RF_BEHIND_MS * 1000ull) {
+        repair->was_away = true;
+    }
+    if (is_equal || repair->contact_us == 0 || repair->n_pairs == 0) {
+        repair->contact_us = control->now.mono_us;
+    }
+}
+
 void rf_repair_note_equal(struct rf_control *control, struct rf_repair_pair *pair,
                           const struct rf_compare *compare)
 {
     const struct rf_repair_table *table = rf_repair_table(control, compare->table);
     rf_assert(table != NULL && pair != NULL);
     rf_assert(compare->places.size % 4 == 0);
+    rf_repair_note_contact(control, compare->places.size != 0);
     for (size_t at = 0; at < compare->places.size; at += 4) {
         uint64_t place = rf_load_le(compare->places.data + at, 4);
         rf_assert(place < pair->status.ranges);

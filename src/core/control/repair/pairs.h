@@ -118,5 +118,7 @@ void rf_pairs_update(struct rf_control *control, bool was_away);
 void rf_pairs_check(const struct rf_control *control);
 /* Is this node or the partner an unfilled owner? They are not compared then, so that no delete is purged during its copy. */
 bool rf_repair_awaits_fill(const struct rf_control *control, uint64_t table, uint64_t partner);
+/* Keeps `was_away` and `contact_us` up to date. @param is_equal a range has just been proven equal */
+void rf_repair_note_contact(struct rf_control *control, bool is_equal);
 
 #endif

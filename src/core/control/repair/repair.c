@@ -71,7 +71,7 @@ static void update_absent(struct rf_control *control)
 }
 
 /* A node that starts for the first time has missed nothing: in a new cluster all replicas are empty, and one that joins copies
- * its ranges before it owns them. So a range without any comparison counts as equal at that start. */
+ * its ranges before it owns them. */
 static bool is_new(const struct rf_control *control)
 {
     return control->config.self.generation == 1 &&
@@ -79,20 +79,24 @@ static bool is_new(const struct rf_control *control)
 }
 
 /* Has this node missed writes? Yes when a range was equal with no partner for some minutes, and that lasts for longer than a
- * short comparison. */
+ * short comparison. A range that was never compared counts only if the node was away: the first comparison after a join, or with
+ * a new partner, reads all rows and may take hours. */
 static void update_behind(struct rf_control *control)
 {
     struct rf_repair *repair = &control->repair;
     uint64_t          old = rf_hlc_make(control->now.wall_ms - RF_BEHIND_MS, 0);
-    bool              any = false;
+    bool              any = false, is_current = repair->n_pairs != 0 && !repair->paused;
+    rf_repair_note_contact(control, false);
     for (uint32_t t = 0; t < repair->n_tables && !repair->paused; t++) {
         const struct rf_repair_table *table = &repair->tables[t];
         /* The entry of a range that was never compared. */
-        uint64_t never = is_new(control) || table->restored ? 1 : 0;
+        uint64_t never = !repair->was_away || table->restored ? 1 : 0;
         for (uint32_t i = 0; i < table->n_ranges && !any; i++) {
             any = table->newest[i] > never && table->newest[i] <= old;
+            is_current = is_current && table->newest[i] > old;
         }
     }
+    repair->was_away = repair->was_away && !is_current;
     if (!any) {
         repair->old_since_us = 0;
     } else if (repair->old_since_us == 0) {
@@ -617,6 +621,7 @@ void rf_repair_init(struct rf_control *control)
 {
     struct rf_repair *repair = &control->repair;
     repair->keeps_unowned = control->config.restored;
+    repair->was_away = control->config.self.generation != 1;
     rf_survey_init(control, &repair->giving, NULL);
     rf_compare_init_initiator(control, &repair->own, NULL);
 }

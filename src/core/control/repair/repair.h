@@ -45,15 +45,18 @@ struct rf_repair {
     bool     raised;   /* it has raised marks */
     uint32_t n_served; /* of `served` that are used: mostly none, and steps need not look */
     bool     paused;
-    bool     absent_noted;  /* the status of each pair shows whether its partner is dead */
-    bool     behind;        /* this node has missed writes: eventual reads should not ask it */
-    uint64_t judge_at_us;   /* … when that is looked at the next time */
-    uint64_t old_since_us;  /* it has ranges that were not equal for long; 0: it has none */
-    uint64_t bytes;         /* of rows that were exchanged since … */
-    uint64_t since_us;      /* … this time */
-    uint64_t rate;          /* bytes per second before that */
-    uint64_t pace_us;       /* repair.bandwidth permits more rows from then on, in and out */
-    uint64_t pass_left;     /* ranges that were left when the pass under way began, at … */
+    bool     absent_noted; /* the status of each pair shows whether its partner is dead */
+    bool     behind;       /* this node has missed writes: eventual reads should not ask it */
+    uint64_t judge_at_us;  /* … when that is looked at the next time */
+    /* It has restarted, or no range was proven equal for RF_BEHIND_MS, and not all ranges have been equal since. */
+    bool     was_away;
+    uint64_t contact_us;   /* when a range was last proven equal, or the node had none to compare */
+    uint64_t old_since_us; /* it has ranges that were not equal for long; 0: it has none */
+    uint64_t bytes;        /* of rows that were exchanged since … */
+    uint64_t since_us;     /* … this time */
+    uint64_t rate;         /* bytes per second before that */
+    uint64_t pace_us;      /* repair.bandwidth permits more rows from then on, in and out */
+    uint64_t pass_left;    /* ranges that were left when the pass under way began, at … */
     uint64_t pass_since_us; /* … this time */
     bool     fell_behind;   /* a range has fallen behind since update_pass last counted */
     bool     pairs_missing; /* rf_pairs_update found no memory; it is repeated each second */

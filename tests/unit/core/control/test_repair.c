@@ -536,6 +536,36 @@ static void a_new_node_is_not_behind(void **state)
     stop(bench);
 }
 
+/* The first comparison of a terabyte takes hours. Method: a few ranges cannot be compared, while the others are proven equal. */
+static void a_long_first_comparison_leaves_no_node_behind(void **state)
+{
+    (void)state;
+    struct bench *bench = start(3);
+    lose_unknown(&bench->stores[1]);
+    bench->stores[1].loss.span.last = UINT64_MAX / 4;
+    seconds(bench, 400);
+    assert_int_equal(0, oldest_equal_ms(bench, 1));
+    assert_int_equal(RF_STORAGE_OK, rf_control_storage(bench->cluster.controls[0], 1));
+    stop(bench);
+}
+
+/* A node that has restarted and caught up gets ranges that it has never compared, as when another node leaves. */
+static void new_ranges_leave_no_node_behind(void **state)
+{
+    (void)state;
+    struct bench *bench = start(2);
+    seconds(bench, 20);
+    start_from(&bench->cluster, 1, 1, 2, bench->cluster.now.mono_us);
+    publish_view(bench);
+    seconds(bench, 200);
+    bench->stores[1].unreadable = true;
+    bench->copies = 3;
+    publish_view(bench);
+    seconds(bench, 30);
+    assert_int_equal(RF_STORAGE_OK, rf_control_storage(bench->cluster.controls[0], 1));
+    stop(bench);
+}
+
 static void command(struct bench *bench, uint32_t node, enum rf_repair_command what,
                     uint64_t interval_us)
 {
@@ -954,6 +984,8 @@ int main(void)
         cmocka_unit_test(unreadable_rows_do_not_count),
         cmocka_unit_test(a_node_is_behind),
         cmocka_unit_test(a_new_node_is_not_behind),
+        cmocka_unit_test(a_long_first_comparison_leaves_no_node_behind),
+        cmocka_unit_test(new_ranges_leave_no_node_behind),
         cmocka_unit_test(switched_off),
         cmocka_unit_test(full_comparison_finds_what_vanished),
         cmocka_unit_test(full_comparison_amid_an_ordinary_one),
