@@ -249,7 +249,9 @@ def new_life(run: Run) -> Iterator[Life]:
             list(pool.map(cluster.start, ("n1", "n2", "n3")))
         if not Sampler(cluster).wait(lambda: bool(json.loads(cluster.cli("status", "-o", "json"))["health"]["verdict"] == "healthy")):
             raise SystemExit("the new cluster is not healthy")
-        yield Life(run, cluster)
+        life = Life(run, cluster)
+        life.on_nodes(life.nodes(), "repair", "start")  # a restarted node counts as catching up until it has been compared
+        yield life
 
 
 def on_ringfort(run: Run, phases: list[str]) -> Iterator[Result]:
