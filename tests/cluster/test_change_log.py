@@ -134,7 +134,7 @@ def test_the_oldest_links_go_at_the_limit(configured):
     node = configured({**SMALL_LOG, "storage.change_log": "40MiB"}, nodes=1).nodes[0]
     start = read(node, "end")[1]
     fill(node, 36)
-    until(lambda: len(links(node)) == 2, "two segments are linked")
+    until(lambda: sum(link.stat().st_size for link in links(node)) >= 32 * MIB, "most segments are linked")
     keys, middle, gap = read(node, start)
     assert (len(keys), gap) == (36, False) and not page(node, position=start).json()["at_end"]
     until(lambda: node.metric("ringfort_change_log_age_seconds") > 0, "the oldest link has an age")
