@@ -16,7 +16,7 @@ plugins) script=soak_plugins.py default=10000 ;;
 grow) script=soak_grow.py default=24 ;;
 changes) script=soak_changes.py default=10 ;;
 upgrade | racks | careless | clients)
-    if [ "$1" = upgrade ]; then script=soak_upgrade.py default=5; else script=../cluster/soak_careless.py default=300; fi
+    if [ "$1" = upgrade ]; then script=soak_upgrade.py default=5; else script=../cluster/operations/soak_careless.py default=300; fi
     if [ "$1" = racks ]; then script=soak_racks.py default=9; fi
     RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-c3cc3f2f}")}
     export RINGFORT_OLD_BIN ;;

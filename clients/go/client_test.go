@@ -1,6 +1,6 @@
 package ringfort
 
-// What only this client has. These tests need a cluster in the variables of the command line: tests/cluster/test_js_and_go.py runs them.
+// What only this client has. These tests need a cluster in the variables of the command line: tests/cluster/clients/test_js_and_go.py runs them.
 
 import (
 	"context"

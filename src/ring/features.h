@@ -1,6 +1,6 @@
 /* Features: what nodes of an earlier release would misread. A cluster uses one when all members have it, and its map records that
  * (src/format/doc/frame.md). A bit is never given to another feature. A new one needs a row there and in features.c, and a case in
- * tests/cluster/test_features.py. */
+ * tests/cluster/compatibility/test_features.py. */
 #ifndef RF_RING_FEATURES_H
 #define RF_RING_FEATURES_H
 

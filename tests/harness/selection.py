@@ -39,7 +39,7 @@ def pytest_collection_modifyitems(config, items):
         file = one.nodeid.partition("::")[0]
         is_unmeasured = any(one.get_closest_marker(name) for name in ("slow", "needs", "large"))
         seconds[file] = seconds.get(file, costs[file].wall if file in costs else 0) + 8 * is_unmeasured
-    files = sorted(seconds, key=lambda file: (-seconds[file], file))[number - 1::parts]
+    files = sorted(seconds, key=lambda file: (-seconds[file], os.path.basename(file)))[number - 1::parts]
     items[:] = [one for file in files for one in items if one.nodeid.partition("::")[0] == file]
 
 

@@ -14,7 +14,7 @@ import sys
 from harness.cluster import BIN, ROOT, Cluster
 from harness.surface_calls import RELEASES, Probe, fields
 
-RECORDED = ROOT / "tests/cluster/surfaces"
+RECORDED = ROOT / "tests/cluster/compatibility/surfaces"
 FLAG = r"(?<![\w-])--[a-z][a-z0-9-]*"
 
 PYTHON_CLIENT = """

@@ -3,7 +3,9 @@
   a tier     default, full, release
   a group    {groups}
              or the name of one step, as the table at the end of a run has it
-  a file     tests/unit/storage/test_wal.c, tests/cluster/test_items.py, tests/cluster/test_items.py::test_ttl
+  a subject  {subjects}
+             or the path of a folder, such as tests/cluster/backup or tests/fault
+  a file     tests/unit/storage/test_wal.c, tests/cluster/api/test_items.py, tests/cluster/api/test_items.py::test_ttl
   a name     test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 
 `tiers` checks that every test belongs to a tier. `costs [FILE...]` measures the new tests of the default tier, or those in these files.
@@ -29,12 +31,13 @@ USAGE_ERROR, INTERRUPTED = 64, 130
 
 
 def parse() -> argparse.Namespace:
+    groups = ["check", "sanitized", *ADDED_BY_FULL, *ADDED_BY_RELEASE]
     parser = argparse.ArgumentParser(prog="./dev test", formatter_class=argparse.RawDescriptionHelpFormatter,
-                                     description=__doc__.format(groups=", ".join(["check", "sanitized", *ADDED_BY_FULL, *ADDED_BY_RELEASE])))
+                                     description=__doc__.format(groups=", ".join(groups), subjects=", ".join(by_name.subjects())))
     parser.add_argument("words", nargs="*", metavar="WHAT")
     parser.add_argument("--build", default="quick", choices=["quick", "dev", "tsan", "release", "coverage", "aarch64"],
-                        help="for files and names; dev has sanitizers")
-    parser.add_argument("--engine", choices=ENGINES, help="for files and names: all tables keep their rows in this storage engine")
+                        help="for subjects, files and names; dev has sanitizers")
+    parser.add_argument("--engine", choices=ENGINES, help="for subjects, files and names: all tables keep their rows in this storage engine")
     parser.add_argument("--resume", action=argparse.BooleanOptionalAction, help="leave out what has passed for these sources; release does so by itself")
     parser.add_argument("--list", action="store_true", help="only print the steps, with their commands")
     return parser.parse_intermixed_args()
@@ -46,10 +49,10 @@ def plan(options: argparse.Namespace) -> dict[Step, str]:
     flags = [*(["--build", options.build] if options.build != "quick" else []), *(["--engine", options.engine] if options.engine else [])]
     for word in options.words or ["default"]:
         if word in GROUPS and flags:
-            raise LookupError(f"{flags[0]} is for files and names of tests; the steps of '{word}' have their own builds and engines")
+            raise LookupError(f"{flags[0]} is for subjects, files and names of tests; the steps of '{word}' have their own builds and engines")
         found = GROUPS.get(word) or [by_name.step_of(test, options.build, options.engine) for test in by_name.find(word)]
         if not found:
-            raise LookupError(f"there is no tier, group, file or test '{word}'; see ./dev test --help")
+            raise LookupError(f"there is no tier, group, subject, file or test '{word}'; see ./dev test --help")
         steps |= {step: shlex.join(["./dev", "test", *flags, step.name]) for step in found}
     return steps
 

@@ -19,7 +19,7 @@ FOLDERS = ("abi", "cluster", "fault")
 ENGINES = ("storage-lmdb", "storage-memory")
 # Threads of libuv's pool end with the process. The thread sanitizer's own memory and its
 # allocator spoil two tests. The simulator runs in one thread, and takes minutes there.
-TSAN_LEAVES_OUT = ("--ignore tests/cluster/test_bench.py "
+TSAN_LEAVES_OUT = ("--ignore tests/cluster/cli/test_bench.py "
                    "-k 'not answers_that_nobody_reads and not (check_finds and bad-address) and not simulator_finds'")
 
 
@@ -58,8 +58,8 @@ def on_engine(name: str, engine: str, choice: str, preset: str) -> Step:
 
 
 def without_keys(name: str, files: str, preset: str, tools: tuple[str, ...] = ()) -> Step:
-    """Tests of plugins as on a processor without protection keys. `files` are in tests/cluster, without `test_` and `.py`."""
-    paths = " ".join(f"tests/cluster/test_{file}.py" for file in files.split())
+    """Tests of plugins as on a processor without protection keys. `files` are in tests/cluster/plugins, without `test_` and `.py`."""
+    paths = " ".join(f"tests/cluster/plugins/test_{file}.py" for file in files.split())
     return replace(suite(name, (), IN_FULL, preset, f"--without-keys {paths}", tools), markers="")
 
 

@@ -1,4 +1,4 @@
-/* The JSON objects in answers, for GET /openapi.json. tests/cluster/test_openapi_answers.py holds real answers against them. */
+/* The JSON objects in answers, for GET /openapi.json. tests/cluster/api/test_openapi_answers.py holds real answers against them. */
 #ifndef RF_SERVER_API_SHAPES_H
 #define RF_SERVER_API_SHAPES_H
 

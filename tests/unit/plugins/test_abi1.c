@@ -1,4 +1,4 @@
-/* The adapter of ABI 1.0 on rings that are too large for a test with processes. tests/cluster/test_abi1.py has the rest. */
+/* The adapter of ABI 1.0 on rings that are too large for a test with processes. tests/cluster/plugins/test_abi1.py has the rest. */
 #include "plugin_util.h"
 
 #include <stdio.h>

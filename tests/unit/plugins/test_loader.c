@@ -92,7 +92,7 @@ static void files_that_others_may_write(void **state)
     copy_plugin("conflict-lww", NULL);
     path_of(path, "conflict-lww");
     static const mode_t modes[] = {0646, 0664};
-    /* Users other than root may have a private group: tests/cluster/test_users.py. */
+    /* Users other than root may have a private group: tests/cluster/server/test_users.py. */
     for (int i = 0; i < (geteuid() == 0 ? 2 : 1); i++) {
         assert_int_equal(0, chmod(path, modes[i]));
         assert_refused(RF_KIND_CONFLICT, "conflict-lww", "may be written by others");

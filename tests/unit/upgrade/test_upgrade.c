@@ -1,5 +1,5 @@
 /* The upgrade of a data directory of 6b3692d, on a simulated disk that stops at every call. The directories are the kept ones of
- * tests/stored; tests/cluster/test_stored_data.py reads their rows. */
+ * tests/stored; tests/cluster/compatibility/test_stored_data.py reads their rows. */
 #include "test_util.h"
 
 #include <spawn.h>

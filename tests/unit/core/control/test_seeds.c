@@ -1,4 +1,4 @@
-/* Which answers complete a seed name. tests/cluster/test_names.py has such names with real nodes. */
+/* Which answers complete a seed name. tests/cluster/server/test_names.py has such names with real nodes. */
 #include "test_util.h"
 
 #include "core/control/topology/seeds.h"
