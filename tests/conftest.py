@@ -9,7 +9,7 @@ pytest.register_assert_rewrite("harness")
 from harness import plugins, siblings  # noqa: E402
 from harness.cluster import Cluster  # noqa: E402
 
-pytest_plugins = ["harness.costs", "harness.failures", "harness.on_engine", "harness.selection", "harness.without_keys"]
+pytest_plugins = ["harness.failures", "harness.on_engine", "harness.selection", "harness.without_keys"]
 carts, world = siblings.carts, plugins.world
 
 os.umask(0o022)  # nodes refuse plugins that others may write; test_users.py tries another umask

@@ -1,12 +1,16 @@
 """A plugin of pytest: which tests run, and in which order. tools/testing gives it its options."""
+import collections
 import json
 import os
 import pathlib
 import re
 
 import pytest
-from harness.costs import recorded
 from harness.tools import TOOLS
+
+# Rough seconds of a test, by the first of these markers that it has. They only order the files and divide them into parts.
+SECONDS_BY_MARKER = {"large": 60, "scenario": 20, "slow": 8, "needs": 8}
+PLAIN_SECONDS = 2
 
 
 def pytest_addoption(parser):
@@ -28,19 +32,34 @@ def pytest_itemcollected(item):
         item.add_marker(pytest.mark.large)
 
 
+def estimate_files(items):
+    """The rough seconds of each file. Further cases of a parametrized test count a quarter, because long lists of cases tend to be quick."""
+    seconds, seen = collections.Counter(), set()
+    for one in items:
+        whole = next((value for name, value in SECONDS_BY_MARKER.items() if one.get_closest_marker(name)), PLAIN_SECONDS)
+        seconds[one.path] += whole / 4 if (one.path, one.originalname) in seen else whole
+        seen.add((one.path, one.originalname))
+    return seconds
+
+
+def divide_files(seconds, parts):
+    """Longest-processing-time-first scheduling: each file, from the longest down, goes to the part that has the least work so far.
+
+    The result must depend on the sources alone, and not on measured times. Otherwise parts that run at different times could miss a file."""
+    shares = [[] for _ in range(parts)]
+    for file in sorted(seconds, key=lambda file: (-seconds[file], file)):
+        min(shares, key=lambda share: sum(seconds[one] for one in share)).append(file)
+    return shares
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     """The longest files come first, so that the workers end together."""
     if config.option.inventory:
         config.option.inventory.write_text(json.dumps({one.nodeid: [mark.name for mark in one.iter_markers()] for one in items}))
     number, parts = map(int, config.option.part.split("/"))
-    seconds, costs = {}, recorded()
-    for one in items:
-        file = one.nodeid.partition("::")[0]
-        is_unmeasured = any(one.get_closest_marker(name) for name in ("slow", "needs", "large"))
-        seconds[file] = seconds.get(file, costs[file].wall if file in costs else 0) + 8 * is_unmeasured
-    files = sorted(seconds, key=lambda file: (-seconds[file], os.path.basename(file)))[number - 1::parts]
-    items[:] = [one for file in files for one in items if one.nodeid.partition("::")[0] == file]
+    places = {file: place for place, file in enumerate(divide_files(estimate_files(items), parts)[number - 1])}
+    items[:] = sorted((one for one in items if one.path in places), key=lambda one: places[one.path])
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -8,7 +8,7 @@
   a file     tests/unit/storage/test_wal.c, tests/cluster/api/test_items.py, tests/cluster/api/test_items.py::test_ttl
   a name     test_wal, test_ttl: all unit programs, cases of them, Python files and Python functions of that name
 
-`tiers` checks that every test belongs to a tier. `costs [FILE...]` measures the new tests of the default tier, or those in these files.
+`tiers` checks that every test belongs to a tier, and that the recorded time of each tier is within its budget.
 `times` records in tests/times.txt how long the steps and builds of the last runs have taken."""
 import argparse
 import os
@@ -71,8 +71,6 @@ def main() -> int:
     options = parse()
     if options.words == ["tiers"]:
         return tiers.check()
-    if options.words[:1] == ["costs"]:
-        return tiers.record(options.words[1:])
     if options.words == ["times"]:
         return times.record()
     try:

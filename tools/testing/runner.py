@@ -85,10 +85,11 @@ class Runner:
     def build(self, what: str) -> bool:
         if what not in self.built:
             preset, began = what.split()[0], time.monotonic()
+            is_first = not pathlib.Path(f"build/{preset}/build.ninja").exists()
             print(f"== building {what} (build/{preset}.log)", flush=True)
             self.built[what] = subprocess.run(["./dev", "build", *what.split()], check=False).returncode == 0
             self.build_seconds[preset] = self.build_seconds.get(preset, 0) + round(time.monotonic() - began)
-            times.note_build(preset, self.build_seconds[preset])
+            times.note_build(preset, self.build_seconds[preset], is_first)
         return self.built[what]
 
     def obstacle(self, step: Step) -> str:

@@ -1,27 +1,16 @@
-"""Checks that every test belongs to a tier, and that the costs of the default tier and of `full` are known and bearable."""
+"""Checks that every test belongs to a tier, and that the recorded time of each tier is within its budget."""
 import collections
 import json
 import pathlib
 import re
-import resource
 import subprocess
 import tempfile
-import time
 
 import times
-from by_name import cases_in
-from harness.costs import FILE, Cost, recorded
 from harness.tools import TOOLS
-from steps import FOLDERS, FULL, IN_DEFAULT, IN_FULL, PYTEST, RELEASE, WORKERS, Step
+from steps import FOLDERS, FULL, IN_FULL, PYTEST, RELEASE, Step
 
 TESTS = pathlib.Path("tests")
-# What one test of the default tier may cost without the marker `scenario`, and a program of unit tests, in seconds.
-TEST_LIMIT = Cost(1, processor=3, wall=15)
-PROGRAM_LIMIT = Cost(1, processor=20, wall=60)
-# Two cores give 1,200 s in ten minutes. The build and the simulator take a quarter of them, and the cores are not always busy.
-BUDGET_S = 800
-HEAD = """# What the default tier costs: a file, its number of tests, and their seconds of processor and of wall time. `./dev test costs` writes this.
-"""
 
 
 def inventory() -> dict[str, list[str]]:
@@ -70,71 +59,9 @@ def homeless(tests: dict[str, list[str]]) -> list[str]:
     return problems
 
 
-def default_files(tests: dict[str, list[str]]) -> dict[str, int]:
-    """The number of tests that each file has in the default tier."""
-    counts = {str(path.relative_to(TESTS)): len(cases_in(path)) for path in TESTS.glob("unit/**/test_*.c")}
-    for test, markers in tests.items():
-        if test.split("/")[0] in FOLDERS and is_selected(IN_DEFAULT, markers):
-            file = test.partition("::")[0]
-            counts[file] = counts.get(file, 0) + 1
-    return counts
-
-
-def unmeasured(counts: dict[str, int], costs: dict[str, Cost]) -> list[str]:
-    return sorted(file for file, count in counts.items() if file not in costs or costs[file].tests != count)
-
-
 def check() -> int:
-    tests, costs = inventory(), recorded()
-    counts, total = default_files(tests), sum(cost.processor for cost in costs.values())
+    """A step without a recorded time is named but is no failure, so that a new step can be committed before it has been measured."""
+    tests = inventory()
     problems = homeless(tests) + left_out(tests) + times.problems()
-    problems += [f"tests/{file} has other tests than tests/costs.txt records: run ./dev test costs" for file in unmeasured(counts, costs)]
-    if total > BUDGET_S:
-        problems.append(f"the default tier costs {total:.0f} s of processor time, and may cost {BUDGET_S}: give some tests the marker `slow`")
-    print("\n".join(problems) or f"tiers: every test has one; the default has {sum(counts.values())} tests, which cost {total:.0f} s of processor time")
-    return bool(problems)
-
-
-def measure_program(file: str, count: int) -> tuple[Cost, list[str]]:
-    """Its cost, and what is wrong."""
-    before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
-    done = subprocess.run([f"build/quick/bin/{pathlib.Path(file).stem}"], capture_output=True, check=False)
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    cost = Cost(count, after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, time.monotonic() - began)
-    if done.returncode != 0:
-        return cost, [f"tests/{file} fails"]
-    is_slow = cost.processor > PROGRAM_LIMIT.processor or cost.wall > PROGRAM_LIMIT.wall
-    return cost, [f"tests/{file} takes {cost.processor:.0f} s of processor time, and {cost.wall:.0f} s in all: make it cheaper"] * is_slow
-
-
-def measure_files(files: list[str]) -> dict[str, tuple[Cost, list[str]]]:
-    """The cost of each file of pytest, and what is wrong."""
-    with tempfile.NamedTemporaryFile("r") as lines:
-        subprocess.run([*PYTEST.split(), "-n", str(min(WORKERS, len(files))), "--dist", "loadfile", "-m", IN_DEFAULT, "--measure", lines.name,
-                        *(TESTS / file for file in files)], check=False)
-        tests = [json.loads(line) for line in lines]
-    results = {}
-    for file in files:
-        own = [one for one in tests if one["test"].partition("::")[0] == file]
-        cost = Cost(len(own), sum(one["processor"] + one["shared"][0] for one in own), sum(one["wall"] + one["shared"][1] for one in own))
-        results[file] = cost, [f"tests/{one['test']} fails" for one in own if one["has_failed"]] + [
-            f"tests/{one['test']} takes {one['processor']:.1f} s of processor time, and {one['wall']:.0f} s in all: "
-            "make it cheaper, or give it the marker `slow`, or `scenario` if the default has no other test of its feature"
-            for one in own if not one["is_scenario"] and (one["processor"] > TEST_LIMIT.processor or one["wall"] > TEST_LIMIT.wall)]
-    return results
-
-
-def record(named: list[str]) -> int:
-    """Measures these files, or those whose tests have changed in number. A file with a test that fails or is too slow is not recorded."""
-    counts = default_files(inventory())
-    costs = {file: cost for file, cost in recorded().items() if file in counts}
-    files = [file for file in counts if f"tests/{file}" in named] if named else unmeasured(counts, costs)
-    scripts, programs = [file for file in files if file.endswith(".py")], [file for file in files if file.endswith(".c")]
-    if files and subprocess.run(["./dev", "build", "quick", "programs", *(pathlib.Path(file).stem for file in programs)], check=False).returncode != 0:
-        return 1
-    results = (measure_files(scripts) if scripts else {}) | {file: measure_program(file, counts[file]) for file in programs}
-    costs = {file: cost for file, cost in costs.items() if file not in results} | {file: cost for file, (cost, wrong) in results.items() if not wrong}
-    FILE.write_text(HEAD + "".join(f"{file:52} {cost.tests:4} {cost.processor:6.1f} {cost.wall:6.1f}\n" for file, cost in sorted(costs.items())))
-    problems = [problem for _, wrong in results.values() for problem in wrong]
-    print("\n".join(problems) or f"tests/costs.txt is current; {len(results)} files were measured")
+    print("\n".join(problems or ["tiers: every test has one", *times.summary()]))
     return bool(problems)

@@ -19,7 +19,6 @@ class Project:
             shutil.copytree(ROOT / name, path / name)
         for name in ("tools/list_files.sh", "tools/soak.sh", "tests/tools.txt", "tests/tsan.supp", "tests/pytest.ini", "tests/conftest.py"):
             shutil.copy(ROOT / name, path / name)
-        self.write("tests/costs.txt", "")
         self.write("tests/times.txt", "")
         self.write("dev", '#!/bin/sh\necho "$@" >>build/asked\n').chmod(0o755)  # it installs and builds nothing
         (path / "build/quick").mkdir(parents=True)
@@ -115,12 +114,9 @@ def test_a_subject_runs_its_folder(project):
     assert project.run("--list", "test_saw").startswith("tests/cluster/planks/test_saw.py: ")
 
 
-def test_unit_cases_count_also_behind_a_macro(project):
-    project.write("tests/cluster/test_a.py", "import pytest\n@pytest.mark.slow\ndef test_a():\n    pass\n")
+def test_unit_cases_are_found_also_behind_a_macro(project):
     project.write("tests/unit/test_b.c", "static void old_case(void **state) {}\nstatic void new_case(void **state) {}\n"
                   "#define TEST(name) cmocka_unit_test(name)\nconst struct CMUnitTest tests[] = {TEST(old_case), TEST(new_case)};\n")
-    project.write("tests/costs.txt", "unit/test_b.c 1 0.1 0.1\n")
-    assert "tests/unit/test_b.c has other tests than" in project.run("tiers", code=1)
     assert "RF_TEST=new_case" in project.run("--list", "new_case")
 
 
@@ -147,34 +143,44 @@ def test_a_test_that_leaves_full_or_the_sanitizers_is_named(project):
 
 
 @pytest.mark.slow
-def test_the_times_of_full_are_recorded_and_have_a_budget(project):
+@pytest.mark.parametrize("tier", ["default", "full", "release"])
+def test_the_times_of_a_tier_are_recorded_and_have_a_budget(project, tier):
     """Only the record has to keep the budget, and no run. A later build with nothing to do does not replace the first one's time."""
     project.write("tests/cluster/test_a.py", "import pytest\n@pytest.mark.slow\ndef test_a():\n    pass\n")
     project.write("dev", "#!/bin/sh\n[ -e build/built ] || sleep 2\ntouch build/built\n")
-    project.amend("steps", 'ONE = Step("one", "sleep 1", ("quick",))\nFULL.append(ONE)\nGROUPS["default"] = [ONE]')
-    project.amend("times", "BUDGET_S = 2")
+    project.amend("steps", f'ONE = Step("one", "sleep 1", ("quick",))\n{tier.upper()}.append(ONE)\nRELEASE.append(ONE)\nGROUPS["default"] = [ONE]')
+    project.amend("times", f'BUDGETS_S["{tier}"] = 2')
     assert "for the build quick" in project.run() and project.run() and project.run("tiers")
     assert "not measured: structure" in project.run("times", code=1)
     recorded = {name: int(seconds) for name, seconds in re.findall(r"(?m)^(\w\S*) +(\d+)$", (project.path / "tests/times.txt").read_text())}
     assert recorded.keys() == {"one", "build/quick"} and recorded["one"] >= 1 and recorded["build/quick"] >= 2
-    assert "and may take 0:02" in project.run("tiers", code=1)
+    assert re.fullmatch(rf"`{tier}` takes .* and may take 0:02: .*\n", project.run("tiers", code=1))
 
 
-@pytest.mark.slow
-def test_a_slow_test_cannot_enter_the_default(project):
-    """Its time is spent by a process that outlives its parent, as a node does."""
-    project.amend("tiers", "TEST_LIMIT = Cost(1, processor=0.5, wall=600)")
-    project.write("burn.py", "import time\nwhile time.process_time() < 1:\n    pass\n")
-    costly = "import subprocess\ndef test_costly():\n    subprocess.run('python3 burn.py &', shell=True, stdout=subprocess.PIPE)\n"
-    file = project.write("tests/cluster/test_a.py", "import pytest\ndef test_cheap():\n    pass\n")
-    project.run("costs")
-    assert "the default has 1 tests" in project.run("tiers")
-    file.write_text(file.read_text() + costly)
-    assert re.search(r"test_a.py::test_costly takes 1\.\d s of processor time", project.run("costs", code=1))
-    assert "tests/cluster/test_a.py has other tests than tests/costs.txt records" in project.run("tiers", code=1)
-    file.write_text(file.read_text().replace("def test_costly", "@pytest.mark.slow\ndef test_costly"))
-    project.run("costs")
-    assert "the default has 1 tests" in project.run("tiers")
+def test_new_times_are_merged_and_stale_or_missing_ones_are_named(project):
+    """The build `quick` exists already, so the time that this run needs for it must not replace that of a whole build."""
+    project.write("tests/cluster/test_a.py", "def test_a():\n    pass\n")
+    project.write("build/quick/build.ninja", "")
+    project.amend("steps", 'RELEASE += [Step(name, "true", ("quick",)) for name in ("again", "earlier", "never")]\nGROUPS["default"] = RELEASE[-3:-2]')
+    record = project.write("tests/times.txt", "build/quick 100\nagain 900\nearlier 4000\ngone 5\n")
+    assert "tests/times.txt has gone, which is no step" in project.run("tiers", code=1)
+    project.run()
+    said = project.run("times")
+    assert "kept from earlier measurements: build/quick, earlier\nremoved: gone\n" in said
+    assert re.search(r"release takes at least 1:\d\d:\d\d, .*not measured: .*, never\n", said)
+    recorded = {name: int(seconds) for name, seconds in re.findall(r"(?m)^(\w\S*) +(\d+)$", record.read_text())}
+    assert recorded.pop("again") < 900 and recorded == {"build/quick": 100, "earlier": 4000}
+
+
+def test_parts_have_equal_work_and_begin_with_their_longest_files(project):
+    """The file with a scenario outweighs all others together, so it gets a part of its own."""
+    for name, marker in (("a", "smoke"), ("b", "slow"), ("c", "scenario"), ("d", "smoke")):
+        project.write(f"tests/cluster/test_{name}.py", f"import pytest\n@pytest.mark.{marker}\ndef test_it():\n    pass\n")
+
+    def files_of(part):
+        command = ["/usr/bin/python3", "-m", "pytest", "--collect-only", "-q", "--part", part, "tests/cluster"]
+        return re.findall(r"test_(\w)\.py::", subprocess.check_output(command, cwd=project.path, env=project.env, text=True))
+    assert [files_of("1/2"), files_of("2/2")] == [["c"], ["b", "a", "d"]]
 
 
 @pytest.mark.scenario
