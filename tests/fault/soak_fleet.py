@@ -12,7 +12,6 @@ import statistics
 import sys
 import time
 
-from harness.cluster import BIN
 from harness.fleet import Fleet
 from harness.ledger import Ledger
 
@@ -165,10 +164,8 @@ def main():
     with Fleet(args.nodes, patience_s=args.patience) as fleet:
         print(f"{args.nodes} nodes in three racks, in {fleet.dir}")
         fleet.folder.is_kept = args.keep
-        tables = ["default"]
-        if (BIN.parent / "lib/ringfort/plugins/placement-copysets.so").exists():  # RINGFORT_BIN may name an earlier release
-            fleet.define("copysets", f"placement: {{plugin: placement-copysets, options: {{slices: {6 * args.nodes}}}}}")
-            tables.append("copysets")
+        fleet.define("copysets", f"placement: {{plugin: placement-copysets, options: {{slices: {6 * args.nodes}}}}}")
+        tables = ["default", "copysets"]
         campaign = Campaign(fleet, tables)
         for size in sorted({*args.via, args.nodes}):
             campaign.grow(size)

@@ -1,4 +1,4 @@
-"""The campaign behind `./dev soak upgrade [NODES [SEED]]`: a cluster of an earlier release becomes one of this build, node by node, while
+"""The campaign behind `./dev soak upgrade [NODES [SEED]]`: a cluster of the last release becomes one of this build, node by node, while
 clients write and read. RINGFORT_OLD_BIN is the folder with the programs of that release.
 
 Nodes end by SIGTERM or SIGKILL in turn, so that the new build also reads unflushed logs. While both releases run, nodes of each crash and
@@ -22,20 +22,15 @@ from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, release_
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
 from harness.feeds import Reader, listed
 from harness.regions import redefine, replication
-from harness.settings import CHANGE_LOG, SHORT_DEATH, SHORT_TIMEOUT
+from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.shipped import ShippedLoad
 from harness.transfer import environment
 from harness.updates import patch
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
-TABLES = {"carts": "conflict: {plugin: conflict-siblings}", "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
+TABLES = {"carts": "conflict: {plugin: conflict-siblings}\nstorage: {plugin: storage-lmdb}\nkey_groups: {delimiter: t}",
+          "counts": "conflict: {plugin: conflict-crdt, options: {type: counter}}\nstorage: {plugin: storage-memory}"}
 RESTING = [f"resting/{i}" for i in range(1000)]  # written by the old release; every tenth is deleted again
-
-# 0.2.0 has engines and key groups, and the counters and carts use them.
-if release_of(OLD) != "0.1.0":
-    TABLES["carts"] += "\nstorage: {plugin: storage-lmdb}\nkey_groups: {delimiter: t}"
-    TABLES["counts"] += "\nstorage: {plugin: storage-memory}"
-HAS_FEED = release_of(OLD) not in ("0.1.0", "0.2.0")  # and updates
 
 
 def releases(node):
@@ -57,7 +52,6 @@ class Upgrading(Cluster):
     def upgrade(self, node):
         config = node.dir / "ringfort.yaml"
         config.write_text(re.sub(r"(?m)^plugins: .*", f'plugins: {{dir: "{BIN.resolve().parent}/lib/ringfort/plugins"}}', config.read_text()))
-        node.configure(CHANGE_LOG)
         self.upgraded.add(node.name)
 
 
@@ -156,14 +150,8 @@ def compare(node):
           f"{node.name} is equal to its partners", 300)
 
 
-def without_features(cluster):
-    return [one.name for one in cluster.nodes if one.name not in cluster.upgraded and release_of(OLD) == "0.1.0"]
-
-
-def check_feature(cluster, node):
-    """What the old release would misread is refused with the name of a member that runs it, until none does."""
-    old = without_features(cluster)
-
+def check_features(node):
+    """The features that both releases have stay usable during the upgrade."""
     def accept_loss():
         return node.request("POST", "/admin/v1/repairs?wait=true", json={"accept_loss": True}, timeout=120)
 
@@ -173,21 +161,14 @@ def check_feature(cluster, node):
     def use(name):
         return node.request("PUT", f"/admin/v1/tables/{name}", data=f"version: 1\ntable: {name}\n{settings[name]}\n")
     settings = {"packed": "compression: zstd", "mapped": "storage: {plugin: storage-lmdb}", "grouped": "key_groups: {delimiter: /}"}
-    if old:
-        for answer in (accept_loss(), define("1h30m"), *map(use, settings)):
-            assert answer.status_code == 409 and answer.json()["detail"].split()[0] in old, answer.text
-        until(lambda: define("90m").ok, "the old spelling is taken")
-    else:
-        until(lambda: accept_loss().ok, "the features of the new release are in use")
-        until(lambda: define("1h30m").ok, "the new spelling is taken")
-        until(lambda: all(use(name).ok for name in settings), "the new settings are taken")
+    until(lambda: accept_loss().ok, "the repair is accepted")
+    until(lambda: define("1h30m").ok, "a duration with two units is accepted")
+    until(lambda: all(use(name).ok for name in settings), "the settings are accepted")
     assert f'ringfort_build_info{{version="{release_of(BIN)}"}} 1' in node.request("GET", "/metrics").text
 
 
 def check_backup(cluster, node):
-    """Replicas of the old release give their rows to a backup. A restore, and the right `backup`, wait until no node runs 0.1.0."""
-    old = without_features(cluster)
-
+    """Replicas of the old release give their rows to a backup. Restores and the permission `backup` work too."""
     def run(*words):
         return subprocess.run([BIN / "ringfort", *words, "--url", node.url, "--ca", cluster.dir / "ca.crt", "--token-file", cluster.dir / "token"],
                               text=True, capture_output=True, check=False)
@@ -196,19 +177,18 @@ def check_backup(cluster, node):
     restore = ("backup", "restore", "--from", cluster.dir / "backups", "--table", "counts", "--as", f"copy-{node.name}")
     for words in (restore, ("role", "set", "saver", "*", "--allow", "backup")):
         done = run(*words)
-        assert any(f"{name} runs an earlier release" in done.stderr for name in old) if old else done.returncode == 0, done.stderr
+        assert done.returncode == 0, done.stderr
 
 
 def check_updates_and_changes(cluster, node):
-    """Nodes of a release without updates are replicas of one. The feed names one of them, until there is none."""
-    old, key = [one for one in cluster.nodes if one.name not in cluster.upgraded and not HAS_FEED], f"updated-{node.name}"
+    """An update through an upgraded node is visible on the nodes of both releases, and in the change feed."""
+    key = f"updated-{node.name}"
     once = [{"op": "absent", "path": ""}, {"op": "incr", "path": "", "value": 7}]
     until(lambda: patch(node, key, *once).status_code in (200, 409), "the update has an outcome")
     assert all(until(lambda one=one: one.get(key, consistency="strong"), f"{one.name} reads it").json()["value"] == "Nw==" for one in cluster.nodes)
-    assert all(patch(one, key, *once).status_code == 405 for one in old)
     done = subprocess.run([BIN / "ringfort", "changes", "--once", "--prefix", key], env=environment(cluster, [node.url]),
                           text=True, capture_output=True, check=False)
-    assert any(one.name in done.stderr and "RF-CHANGE-LOG-OFF" in done.stderr for one in old) if old else '"value":"Nw=="' in done.stdout, done.stderr
+    assert '"value":"Nw=="' in done.stdout, done.stderr
 
 
 def follow(cluster, node, programs):
@@ -222,7 +202,7 @@ def follow(cluster, node, programs):
 
 
 def check_followers(cluster, followers):
-    """They have the URLs of all nodes, and begin when only one has the route. The other keys keep changing."""
+    """They have the URLs of all nodes. The other keys keep changing."""
     def at_rest(items):
         return {key: value for key, value in items.items() if key.startswith(("resting/", "updated-"))}
     items = at_rest(listed(cluster, "default"))
@@ -243,8 +223,7 @@ def pass_accepted_loss(cluster, node, followers):
 
 
 def roll(cluster, rng, loads, token, followers):
-    if HAS_FEED:
-        follow(cluster, cluster.nodes[0], OLD)
+    follow(cluster, cluster.nodes[0], OLD)
     for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
         cluster.upgrade(node)
         restart(cluster, node, (Node.stop, Node.kill)[turn % 2], loads)
@@ -256,13 +235,11 @@ def roll(cluster, rng, loads, token, followers):
         check_listing(cluster)
         check_backup(cluster, node)
         check_updates_and_changes(cluster, node)
-        if HAS_FEED:
-            lines = follow(cluster, (node, other)[turn % 2], (BIN, OLD)[turn % 2])
-            assert f'"updated-{node.name}"' in lines and '"listing"' not in lines, lines
-            check_followers(cluster, followers)
-        check_feature(cluster, node)
-        if HAS_FEED:
-            pass_accepted_loss(cluster, node, followers)
+        lines = follow(cluster, (node, other)[turn % 2], (BIN, OLD)[turn % 2])
+        assert f'"updated-{node.name}"' in lines and '"listing"' not in lines, lines
+        check_followers(cluster, followers)
+        check_features(node)
+        pass_accepted_loss(cluster, node, followers)
         for one in (node, other):
             compare(one)
             check_resting(one, token)

@@ -354,8 +354,7 @@ class Operator:
         if spares:
             assert all(first.command(*words)[0] == 0 for words in (*[("cluster", "join", name) for name in spares], ("cluster", "commit")))
         until(lambda: first.request("PUT", "/admin/v1/tables/pairs", data=definition("pairs", "replication: {n: 2}")).ok, "a table")
-        if (first.programs.parent / "lib/ringfort/plugins/storage-lmdb.so").exists():  # 0.1.0 has no engines
-            self.add_engines(first)
+        self.add_engines(first)
         self.write()
         self.snapshot(self.site.nodes)
         self.copies.compare()

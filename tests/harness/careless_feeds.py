@@ -1,7 +1,7 @@
 """The careless operator's readers. `ringfort changes` keeps a copy of each table through all procedures, and each copy must become exact."""
 import random
 
-from harness.cluster import attempt, has_change_log, until
+from harness.cluster import attempt, until
 from harness.feeds import Reader, key_of, value_of
 
 EXACT_S = 90
@@ -45,10 +45,9 @@ class Copies:
 
     def compare(self):
         """Some readers then sleep through the next procedure."""
-        tables = self.operator.tables if has_change_log(self.site.first_programs) else []
-        for table in tables:
+        for table in self.operator.tables:
             self.keep_running(table)
-        for table in tables:
+        for table in self.operator.tables:
             until(lambda table=table: not self.difference(table), lambda table=table: f"the copy of {table} is exact: {self.difference(table)}", EXACT_S)
             if self.rng.random() < 0.4:
                 self.operator.note(f"the reader of {table} sleeps")

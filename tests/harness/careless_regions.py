@@ -2,7 +2,7 @@
 import time
 
 from harness.careless import CONFLICTS, ENGINES, Operator
-from harness.cluster import attempt, each, has_change_log, until
+from harness.cluster import attempt, each, until
 from harness.mishaps import readiness
 from harness.regions import replication
 from harness.site_of_nodes import FILES, definition, value_of
@@ -16,7 +16,7 @@ def spread(quorum, copies=3):
 
 class RegionalOperator(Operator):
     def __init__(self, seed, old=None):
-        super().__init__(seed, old if old and has_change_log(old) else None)  # regions came with the same release
+        super().__init__(seed, old)
         self.founders, self.machines_max = 6, 9
         self.site.seeds, self.site.regions = range(self.rng.choice((1, 6))), ("main", "us")
         self.site.files = {**FILES, "default": spread("main"), "carts": f"{spread('global')}\nconflict: {{plugin: conflict-siblings}}"}

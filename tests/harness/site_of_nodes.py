@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from harness.cluster import BIN, Cluster, Node, attempt, has_change_log
+from harness.cluster import BIN, Cluster, Node, attempt
 
 FILES = {"default": "replication: {n: 3}", "single": "replication: {n: 1, write_quorum: 1, read_quorum: 1}",
          "carts": "replication: {n: 3}\nconflict: {plugin: conflict-siblings}"}
@@ -41,15 +41,14 @@ class Machine(Node):
             (self.dir / f"tables.d/{table}.yaml").write_text(definition(table, lines))
         seeds = ", ".join(f'"127.0.0.1:{self.cluster.port + 2 * number + 1}"' for number in self.seeds)
         hashing = "hash_secret_file: ../secret, " if secret == self.cluster.has_secret else ""
-        region = "" if self.region == "main" else f"region: {self.region}, "  # earlier releases do not know the setting
-        change_log = "change_log: 1GiB, " if has_change_log(self.programs) else ""
+        region = "" if self.region == "main" else f"region: {self.region}, "
         (self.dir / "ringfort.yaml").write_text(
             f"version: 1\nnode: {{name: {self.name}, {region}rack: r{self.number % self.cluster.racks}, data_dir: data, threads: 1}}\n"
             f"cluster: {{name: dev, vnodes: {self.vnodes}, {hashing}gossip_interval: 400ms, dead_after: 3s, seeds: [{seeds}]}}\n"
             f'listen: {{client: "127.0.0.1:{self.port}", peer: "127.0.0.1:{self.peer_port}"}}\n'
             f"tls: {{ca: ../ca.crt, cert: ../node-{self.name}.crt, key: ../node-{self.name}.key}}\n"
             f'auth: {{tokens_file: ../tokens.yaml}}\nplugins: {{dir: "{self.programs.resolve().parent}/lib/ringfort/plugins"}}\n'
-            f"storage: {{{change_log}partitions: 2}}\nrepair: {{interval: 2s}}\n")
+            f"storage: {{change_log: 1GiB, partitions: 2}}\nrepair: {{interval: 2s}}\n")
 
     def limit_bandwidth(self, rate):
         """Of repairs and moves. A node that runs takes it at once."""

@@ -67,9 +67,8 @@ def installed(name: str, paths: str, tools: tuple[str, ...]) -> Step:
     return Step(name, f"./dev package && {PYTEST} {paths}", ("release",), ("systems", *tools), ("packages",), IN_FULL)
 
 
-def soak(name: str, arguments: str, old: str = "") -> Step:
-    """`old` is the commit of an earlier release, where that is not the last one."""
-    return Step(name, f"RINGFORT_OLD={old} " * bool(old) + f"tools/soak.sh {arguments}", ("release",))
+def soak(name: str, arguments: str, tools: tuple[str, ...] = ()) -> Step:
+    return Step(name, f"tools/soak.sh {arguments}", ("release",), tools)
 
 
 LINTERS = ("clang", "rust", "go", "linters", "ruff")
@@ -119,14 +118,10 @@ ADDED_BY_RELEASE = {
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
-    "upgrade": [soak("upgrade-0.1", "upgrade", old="6b49e7c2"), soak("upgrade-0.2", "upgrade", old="f701b920"),
-                soak("upgrade-0.3", "upgrade", old="8fd73e1c"), soak("upgrade-0.4", "upgrade"),
-                replace(soak("clients-0.3", "clients", old="8fd73e1c"), tools=("go",)), replace(soak("clients-0.4", "clients"), tools=("go",)),
-                replace(soak("racks-0.3", "racks", old="8fd73e1c"), tools=("jq",)), replace(soak("racks-0.4", "racks"), tools=("jq",))],
+    "upgrade": [soak("upgrade-0.4", "upgrade"), soak("clients-0.4", "clients", ("go",)), soak("racks-0.4", "racks", ("jq",))],
     "fleet": [soak("fleet", "fleet")],
     "seeds": [soak("seeds", "sim 300")],
-    "careless": [soak("careless-0.1", "careless 12", old="6b49e7c2"), soak("careless-0.2", "careless 12", old="f701b920"),
-                 soak("careless-0.3", "careless 12", old="8fd73e1c"), soak("careless-0.4", "careless 16")],
+    "careless": [soak("careless-0.4", "careless 16")],
     # Short rounds of the other campaigns, so that their scripts keep working.
     "campaigns": [soak("kills", "kill 20"), soak("freezes", "freeze 10"), soak("bad-plugins", "plugins 200"), soak("growth", "grow 6"),
                   soak("changes", "changes 1")],
