@@ -18,9 +18,11 @@ WITHOUT_TOOLS = f"not needs and {IN_FULL}"
 FOLDERS = ("abi", "cluster", "fault")
 ENGINES = ("storage-lmdb", "storage-memory")
 # Threads of libuv's pool end with the process. The thread sanitizer's own memory and its
-# allocator spoil two tests. The simulator runs in one thread, and takes minutes there.
-TSAN_LEAVES_OUT = ("--ignore tests/cluster/cli/test_bench.py "
-                   "-k 'not answers_that_nobody_reads and not (check_finds and bad-address) and not simulator_finds'")
+# allocator spoil a test. The simulator runs in one thread, and takes minutes there.
+# Where no second thread runs, there is no data race to find: in the project's own tools, in --help, and in `plugin check` of a policy.
+TSAN_LEAVES_OUT = ("--ignore tests/cluster/cli/test_bench.py --ignore tests/cluster/tooling "
+                   "-k 'not answers_that_nobody_reads and not test_simulator_ and not named_commands_exist "
+                   "and not (test_plugin_author and test_check_ and not hooks)'")
 
 
 @dataclass(frozen=True)
