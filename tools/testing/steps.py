@@ -1,4 +1,5 @@
 """What there is to run: the steps, the groups of steps, and the three tiers."""
+import ctypes
 import os
 import shlex
 from dataclasses import dataclass, replace
@@ -8,6 +9,8 @@ CORES = len(os.sched_getaffinity(0))
 WORKERS = int(os.environ.get("RF_TEST_WORKERS", min(3 * CORES, 12)))
 # Under the thread sanitizer, even a cluster that waits takes much of a core.
 TSAN_WORKERS = min(WORKERS, 2 * CORES)
+# Without protection keys, every test runs policies in helper processes, so the step `helpers` would only repeat a part of `cluster`.
+HAS_PROTECTION_KEYS = ctypes.CDLL(None).pkey_alloc(0, 0) > 0
 PYTEST = "/usr/bin/python3 -m pytest -q -rsfE --durations=10"
 
 # Markers, in the syntax of `pytest -m`.
@@ -135,4 +138,5 @@ CHECK = [LINT, UNIT_QUICK, Step("sim-few", "tools/test_sim.sh few", ("quick prog
 
 GROUPS = {**{step.name: [step] for step in FULL + RELEASE + CHECK}, **ADDED_BY_FULL, **ADDED_BY_RELEASE,
           "sanitized": [UNIT, *(step for group in ("abi", "cluster", "fault") for step in ADDED_BY_RELEASE[group])],
-          "default": DEFAULT, "full": FULL, "release": RELEASE, "check": CHECK}
+          "default": DEFAULT, "full": FULL, "check": CHECK,
+          "release": [step for step in RELEASE if HAS_PROTECTION_KEYS or step not in ADDED_BY_RELEASE["helpers"]]}

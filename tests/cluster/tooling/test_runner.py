@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 from harness.cluster import BIN, ROOT, until
+from harness.preload import preloaded
 
 RUNNER = ["/usr/bin/python3", "tools/testing/main.py"]
 
@@ -84,6 +85,14 @@ def test_a_release_leaves_nothing_out(project):
                            'GROUPS["release"] = [*GROUPS["default"], Step("nails", "true", tools=("hammer",))]')
     assert "needs root" in project.run()
     assert re.search(r"FAILED +skips .*\nFAILED +nails .*hammer is missing: borrow one", project.run("release", code=1))
+
+
+@pytest.mark.parametrize("key", [1, -1])
+def test_a_release_repeats_tests_without_keys_only_if_the_machine_has_keys(project, key):
+    with preloaded(project.path, f"int pkey_alloc(unsigned flags, unsigned rights) {{ return {key}; }}"):
+        project.env["LD_PRELOAD"] = os.environ["LD_PRELOAD"]
+    assert ("\nhelpers: " in project.run("--list", "release")) == (key > 0)
+    assert project.run("--list", "helpers").startswith("helpers: ")
 
 
 @pytest.mark.slow
