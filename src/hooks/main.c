@@ -23,7 +23,7 @@ static int run_helper(const char *protocol)
     if (!rf_ok(rf_plugin_load_copy(RF_PLUGIN_HOST_FD, &plugin, why))) {
         return rf_helper_refuse(why);
     }
-    return rf_helper_serve(&plugin.ops, plugin.notes.unfenced, plugin.symbol);
+    return rf_helper_serve(&plugin.ops, plugin.symbol);
 }
 
 int main(int argc, char **argv)

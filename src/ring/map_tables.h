@@ -40,11 +40,14 @@ static inline uint64_t rf_places_of_file(uint64_t content_hash)
     return (content_hash | 2) & ~UINT64_C(1);
 }
 
-/* May a plugin be the version that `places` names? 0 stands for a value that is not known, which fits all. */
-static inline bool rf_places_fit(uint64_t places, uint64_t fingerprint, uint64_t content_hash)
+/* May a plugin be the version that `places` names? 0 stands for a value that is not known, which fits all.
+ * @param replaced_hash rf_places_of_file of another file whose placement the plugin declares to reproduce; 0: none */
+static inline bool rf_places_fit(uint64_t places, uint64_t fingerprint, uint64_t content_hash,
+                                 uint64_t replaced_hash)
 {
-    return places % 2 == 0 ? places == 0 || places == rf_places_of_file(content_hash)
-                           : fingerprint == 0 || places == fingerprint;
+    return places % 2 == 0
+               ? places == 0 || places == rf_places_of_file(content_hash) || places == replaced_hash
+               : fingerprint == 0 || places == fingerprint;
 }
 
 /* Id of a table, from which all nodes know it. */

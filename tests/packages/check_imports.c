@@ -8,7 +8,7 @@ int main(void)
     static uint8_t  bytes[1 << 22];
     char            why[256] = "";
     struct rf_slice file = rf_slice(bytes, fread(bytes, 1, sizeof(bytes), stdin));
-    bool            allowed = rf_ok(rf_plugin_imports_check(file, NULL, why));
+    bool            allowed = rf_ok(rf_plugin_imports_check(file, why));
     puts(why);
     return allowed ? 0 : 1;
 }

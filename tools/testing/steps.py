@@ -110,7 +110,7 @@ ADDED_BY_RELEASE = {
     "clang": [Step("clang", "./dev build clang", tools=("clang",)), LINT],
     "s3": [suite("s3", ("cluster",), "s3", tools=("rclone", "moto"), workers=0)],
     "engines": [on_engine(f"on-{engine}", engine, "all", "quick") for engine in ENGINES],
-    "helpers": [without_keys("helpers", f"{FAULTY_PLUGINS} abi1 plugins plugin_author plugin_languages plugin_reload update_plugins", "dev",
+    "helpers": [without_keys("helpers", f"{FAULTY_PLUGINS} plugins plugin_author plugin_languages plugin_reload update_plugins", "dev",
                              ("clang", "c++", "rust"))],
     "large": [suite("large-cluster", ("cluster",), "large", tools=("clang", "c++", "rust")),
               suite("large-fault", ("fault",), "large", tools=("release-build",)),

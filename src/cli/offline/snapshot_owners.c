@@ -23,8 +23,9 @@ static bool load_placement(struct rf_snapshot_owners *owners, const struct rf_ma
                                 config->options, &definition->document, &owners->placement,
                                 &problems));
     rf_problems_fini(&problems);
-    return is_loaded && rf_places_fit(table->places, rf_ring_fingerprint(owners->placement),
-                                      owners->placement->content_hash);
+    return is_loaded &&
+           rf_places_fit(table->places, rf_ring_fingerprint(owners->placement),
+                         owners->placement->content_hash, owners->placement->replaced_hash);
 }
 
 /* NULL without memory. */

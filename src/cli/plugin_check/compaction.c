@@ -20,7 +20,8 @@ static bool pick(struct rf_checked *checked, struct rf_case *one, struct rf_comp
                  struct rf_compaction_out *ret_plan)
 {
     rf_check_call_begin(checked);
-    if (!rf_compaction_pick(checked->use, &(struct rf_compaction_call){.in = *in}, ret_plan)) {
+    struct rf_compaction_in call = *in;
+    if (!rf_compaction_pick(checked->use, &call, ret_plan)) {
         return rf_check_failed(checked, one, "pick");
     }
     rf_check_call_end(checked);

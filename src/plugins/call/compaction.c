@@ -31,10 +31,9 @@ static const char *find_fault(const struct rf_compaction_in  *in,
     return NULL;
 }
 
-bool rf_compaction_pick(struct rf_plugin_use *use, struct rf_compaction_call *call,
+bool rf_compaction_pick(struct rf_plugin_use *use, struct rf_compaction_in *in,
                         struct rf_compaction_out *ret_plan)
 {
-    struct rf_compaction_in        *in = &call->in;
     const struct rf_compaction_ops *ops = use->ops;
     size_t                          scratch_size = (size_t)in->n_runs * 64;
     struct rf_compaction_out       *out =

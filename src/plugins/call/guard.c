@@ -545,7 +545,7 @@ struct rf_call_end rf_guard_run(const struct rf_plugin_use *use, enum rf_operati
     }
     thread->signal = 0;
     thread->use = use;
-    thread->base.rights = use->unfenced ? 0 : thread->rights;
+    thread->base.rights = thread->rights;
     thread->operation = operation;
     thread->call++;
     thread->looks = 0;

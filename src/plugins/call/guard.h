@@ -40,9 +40,9 @@ struct rf_plugin_use {
     struct rf_helpers *helpers; /* the processes that run its calls; NULL: this one does */
     char               plugin[64], table[128];
     uint64_t           table_id, content_hash;
-    bool               unfenced; /* its calls may write to all memory, as without protection keys */
-    bool     is_shipped; /* it was built with the server, and its time is the server's own */
-    uint16_t n_texts;    /* text options of a plugin that is shown the names of racks */
+    uint64_t replaced_hash; /* names a file whose placement this one reproduces; 0: none */
+    bool     is_shipped;    /* it was built with the server, and its time is the server's own */
+    uint16_t n_texts;       /* text options, which may name racks */
     uint16_t texts[RF_TEXTS_MAX];                  /* their offsets in `options` */
     _Atomic uint32_t off;                          /* 1: quarantined; nothing is called any more */
     _Atomic uint64_t failures[RF_OPERATIONS];      /* traps, time-outs, RF_FAILED, wrong answers */

@@ -14,7 +14,7 @@
 
 /* All that the plugin gets to read. */
 struct input {
-    struct rf_plugin_use use; /* the adapter of ABI 1.0 finds its plugin from the options in here */
+    struct rf_plugin_use use;
     _Alignas(16) struct rf_helper_request request;
 };
 
@@ -97,7 +97,7 @@ int rf_helper_refuse(const char *why)
     return rf_helper_send(STDOUT_FILENO, &reply, sizeof(reply), NULL, NULL) ? 1 : 2;
 }
 
-int rf_helper_serve(const void *ops, bool unfenced, const void *address)
+int rf_helper_serve(const void *ops, const void *address)
 {
     struct rf_helper_reply ready = {.end.how = RF_CALL_OK};
     struct inbox           inbox = {.fd = memfd_create("ringfort-input", MFD_CLOEXEC)};
@@ -105,11 +105,8 @@ int rf_helper_serve(const void *ops, bool unfenced, const void *address)
         return rf_helper_refuse("it has no memory, or no timer");
     }
     inbox.writable->use.ops = ops;
-    inbox.writable->use.unfenced = unfenced;
     rf_guard_expect_faults(); /* the node ends this process after one */
-    if (!unfenced) {
-        rf_variables_close(address);
-    }
+    rf_variables_close(address);
     bool is_open = rf_helper_send(STDOUT_FILENO, &ready, sizeof(ready), NULL, NULL);
     while (is_open) {
         is_open = receive(&inbox) && answer(&inbox) && resize(&inbox, INBOX_MIN);

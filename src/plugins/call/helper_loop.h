@@ -5,9 +5,8 @@
 
 #include "plugins/call/guard.h"
 
-/* @param ops of the loaded plugin. @param unfenced as in struct rf_plugin_use; then it may also write its own variables.
- * @param address any inside the plugin's file. Returns the exit code. */
-int rf_helper_serve(const void *ops, bool unfenced, const void *address);
+/* @param ops of the loaded plugin. @param address any inside the plugin's file. Returns the exit code. */
+int rf_helper_serve(const void *ops, const void *address);
 /* Tells the node why this process cannot serve. Returns the exit code. */
 int rf_helper_refuse(const char *why);
 

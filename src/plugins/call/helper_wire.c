@@ -6,12 +6,11 @@
 
 #include "base/assert.h"
 #include "plugins/call/arena.h"
-#include "plugins/call/compaction.h"
 
 #define ALIGNMENT 16u
 
 _Static_assert(sizeof(struct rf_conflict_in) == 104 && sizeof(struct rf_conflict_out) == 296 &&
-                   sizeof(struct rf_compaction_call) == 72 && sizeof(struct rf_placement_in) == 80,
+                   sizeof(struct rf_compaction_in) == 64 && sizeof(struct rf_placement_in) == 80,
                "pack each new pointer of the ABI, and change RF_HELPER_PROTOCOL");
 
 /* ---- Packing ------------------------------------------------------------------------------ */
@@ -94,17 +93,15 @@ static void pack_conflict(struct packer *packer, struct rf_helper_request *head,
 }
 
 static void pack_compaction(struct packer *packer, struct rf_helper_request *head,
-                            const struct rf_compaction_call *in,
-                            const struct rf_compaction_out  *out)
+                            const struct rf_compaction_in *in, const struct rf_compaction_out *out)
 {
-    uint32_t n = in->in.n_runs;
+    uint32_t n = in->n_runs;
     put_structs(packer, head, in, sizeof(*in), sizeof(*out));
-    point(packer, IN_AT(in.options), RF_BASE_OPTIONS, 0);
-    point(packer, IN_AT(in.arena), RF_BASE_ARENA, 0);
-    point_to_answer(packer, IN_AT(in.scratch), in->in.scratch);
+    point(packer, IN_AT(options), RF_BASE_OPTIONS, 0);
+    point(packer, IN_AT(arena), RF_BASE_ARENA, 0);
+    point_to_answer(packer, IN_AT(scratch), in->scratch);
     point_to_answer(packer, OUT_AT(inputs), out->inputs);
-    (void)follow(packer, IN_AT(in.runs), in->in.runs, n * sizeof(*in->in.runs));
-    (void)follow(packer, IN_AT(tombstones), in->tombstones, n * sizeof(*in->tombstones));
+    (void)follow(packer, IN_AT(runs), in->runs, n * sizeof(*in->runs));
 }
 
 static void pack_placement(struct packer *packer, struct rf_helper_request *head,

@@ -147,13 +147,8 @@ static bool is_of_sanitizer(const char *name)
     return false;
 }
 
-static bool is_allowed(const char *name, const char *const *more)
+static bool is_allowed(const char *name)
 {
-    for (; more != NULL && *more != NULL; more++) {
-        if (strcmp(*more, name) == 0) {
-            return true;
-        }
-    }
     for (uint32_t i = 0; i < rf_n_plugin_symbols; i++) {
         if (strcmp(rf_plugin_symbols[i], name) == 0) {
             return true;
@@ -197,8 +192,7 @@ static bool symbol_at(const struct dynamic *dynamic, uint32_t index, Elf64_Sym *
                 sizeof(*ret_symbol));
 }
 
-static struct rf_result check_symbols(const struct dynamic *dynamic, const char *const *more,
-                                      char why[256])
+static struct rf_result check_symbols(const struct dynamic *dynamic, char why[256])
 {
     uint32_t n = 0;
     if (!count_symbols(dynamic, &n)) {
@@ -216,7 +210,7 @@ static struct rf_result check_symbols(const struct dynamic *dynamic, const char 
         if (name == NULL) {
             return refuse(why, "its symbol names lie outside the file");
         }
-        if (!is_allowed(name, more)) {
+        if (!is_allowed(name)) {
             snprintf(
                 why, 256,
                 "it imports '%.40s'; a policy plugin may import only the names in plugin-symbols.txt. %s",
@@ -273,8 +267,7 @@ static struct rf_result check_constructors(const struct dynamic *dynamic, char w
     return rf_result(RF_OK);
 }
 
-struct rf_result rf_plugin_imports_check(struct rf_slice file, const char *const *more,
-                                         char ret_why[256])
+struct rf_result rf_plugin_imports_check(struct rf_slice file, char ret_why[256])
 {
     struct dynamic dynamic;
     if (!find_dynamic(file, &dynamic) || !fill_dynamic(&dynamic)) {
@@ -282,7 +275,7 @@ struct rf_result rf_plugin_imports_check(struct rf_slice file, const char *const
     }
     RF_TRY(check_libraries(&dynamic, ret_why));
     RF_TRY(check_constructors(&dynamic, ret_why));
-    return check_symbols(&dynamic, more, ret_why);
+    return check_symbols(&dynamic, ret_why);
 }
 
 /* A GNU hash table does not contain the number of defined symbols, so the search ends at the name. */

@@ -8,10 +8,9 @@
 #include "base/slice.h"
 
 /* Are all imports in docs/plugin-symbols.txt, and all needed libraries libc or libm? The file must
- * have passed rf_plugin_notes_read (it is an ELF file of this machine). @param more NULL, or further allowed names up to a NULL.
+ * have passed rf_plugin_notes_read (it is an ELF file of this machine).
  * RF_OK, or RF_PLUGIN_REFUSED with a sentence that names the first import that is not allowed. */
-RF_CHECKED struct rf_result rf_plugin_imports_check(struct rf_slice file, const char *const *more,
-                                                    char ret_why[256]);
+RF_CHECKED struct rf_result rf_plugin_imports_check(struct rf_slice file, char ret_why[256]);
 
 /* The capabilities in the exported operations table. The file must have passed rf_plugin_imports_check.
  * 0: none, or there is no such table. */

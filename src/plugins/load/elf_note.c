@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "plugins/load/abi1.h"
 #include "plugins/call/guard.h"
 
 static struct rf_result refuse(char why[256], const char *text)
@@ -34,16 +33,14 @@ static bool take_struct(struct rf_slice body, void *to, size_t size)
     return true;
 }
 
-static struct rf_result take_plugin_note(uint32_t type, struct rf_slice body,
-                                         struct rf_plugin_notes *notes, char why[256])
+static struct rf_result take_plugin_note(struct rf_slice body, struct rf_plugin_notes *notes,
+                                         char why[256])
 {
     struct rf_plugin_note *note = &notes->note;
     if (note->major != 0) {
         return refuse(why, "it has two plugin notes; one shared object is one plugin");
     }
-    bool whole = type == RF_NOTE_PLUGIN ? take_struct(body, note, sizeof(*note)) && note->major != 0
-                                        : rf_abi1_note_read(body, note, &notes->abi1_option_size);
-    if (!whole) {
+    if (!take_struct(body, note, sizeof(*note)) || note->major == 0) {
         return refuse(why, "its plugin note is damaged");
     }
     note->name[sizeof(note->name) - 1] = 0;
@@ -94,9 +91,7 @@ static struct rf_result take_option(struct rf_slice body, struct rf_plugin_notes
                  option.name);
         return rf_result(RF_PLUGIN_REFUSED);
     }
-    /* ABI 1.0 allowed a number's default outside its range, such as 0 for "off". */
-    bool any_default = notes->abi1_option_size != 0 && option.type < RF_OPTION_CHOICE;
-    if (!any_default && !default_is_valid(&option)) {
+    if (!default_is_valid(&option)) {
         snprintf(why, 256, "the default of option %s is not one of the values that it allows",
                  option.name);
         return rf_result(RF_PLUGIN_REFUSED);
@@ -127,23 +122,19 @@ static struct rf_result take_example(struct rf_slice body, struct rf_plugin_note
 typedef struct rf_result taker(uint32_t type, struct rf_slice body, struct rf_plugin_notes *notes,
                                char why[256]);
 
+#define NOTE_OF_ABI_1 0x52460001u /* identifies a plugin of ABI 1.0 */
+
 /* The first walk: until the version is known, the other notes may have any form. */
 static struct rf_result take_identity(uint32_t type, struct rf_slice body,
                                       struct rf_plugin_notes *notes, char why[256])
 {
-    return type == RF_NOTE_PLUGIN || type == RF_ABI1_NOTE_PLUGIN
-               ? take_plugin_note(type, body, notes, why)
-               : rf_result(RF_OK);
-}
-
-static struct rf_result take_abi1_details(uint32_t type, struct rf_slice body,
-                                          struct rf_plugin_notes *notes, char why[256])
-{
-    for (size_t at = 0; type == RF_ABI1_NOTE_OPTIONS && at < body.size;
-         at += notes->abi1_option_size) {
-        RF_TRY(take_option(rf_slice(body.data + at, body.size - at), notes, why));
+    if (type == NOTE_OF_ABI_1) {
+        return refuse(
+            why,
+            "it was built for ABI 1.0, which this release does not load. Port its source to this "
+            "server's header and rebuild it under the same name: see docs/plugins/porting.md");
     }
-    return rf_result(RF_OK);
+    return type == RF_NOTE_PLUGIN ? take_plugin_note(body, notes, why) : rf_result(RF_OK);
 }
 
 #define NOTE_SHIPPED 0x52460100u /* cmake/shipped_note.c */
@@ -275,9 +266,6 @@ struct rf_result rf_plugin_notes_read(struct rf_slice file, struct rf_plugin_not
             ret_why,
             "it has no Ringfort note; a plugin declares itself with "
             "RF_CONFLICT_PLUGIN or another macro of the header, or of the Rust crate. `ringfort plugin new KIND NAME --language c|c++|rust` makes one that loads");
-    }
-    if (ret_notes->abi1_option_size != 0) {
-        return walk_segments(file, &header, take_abi1_details, ret_notes, ret_why);
     }
     if (note->major != RF_MAJOR || note->minor > RF_MINOR) {
         snprintf(ret_why, 256, "it was built for ABI %u.%u, this server has %u.%u: %s", note->major,

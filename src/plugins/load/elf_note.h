@@ -15,10 +15,8 @@ struct rf_plugin_notes {
     struct rf_option      options[RF_PLUGIN_OPTIONS_MAX];
     struct rf_example     examples[RF_PLUGIN_EXAMPLES_MAX];
     uint32_t              n_options, n_examples;
-    uint64_t              capabilities;     /* of its operations table */
-    uint64_t              content_hash;     /* of the whole file */
-    uint32_t              abi1_option_size; /* 0: the plugin is not of ABI 1.0 */
-    bool                  unfenced;         /* it imports one of rf_abi1_symbols */
+    uint64_t              capabilities; /* of its operations table */
+    uint64_t              content_hash; /* of the whole file */
     bool is_shipped; /* it was built with the server; its name alone does not say so */
 };
 

@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,7 +17,6 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "plugins/load/abi1.h"
 #include "plugins/load/elf_imports.h"
 #include "plugins/call/arena.h"
 #include "plugins/call/engine.h"
@@ -241,10 +241,6 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
         return refuse(why, "it does not export ringfort_plugin");
     }
     plugin->symbol = ops;
-    if (plugin->notes.note.major == 1) {
-        const char *fault = rf_abi1_adapt(ops, plugin);
-        return fault == NULL ? rf_result(RF_OK) : refuse(why, "%s", fault);
-    }
     memcpy(&size, ops, sizeof(size));
     if (size != plugin->notes.note.ops_size || size < 3 * sizeof(uint64_t)) {
         return refuse(why, "its operations table says %u bytes, its note %u", size,
@@ -306,14 +302,10 @@ static struct rf_result inspect_bytes(struct rf_plugin *plugin, enum rf_kind kin
     }
     RF_TRY(check_note(plugin, kind, name == NULL ? plugin->notes.note.name : name, why));
     bool policy = plugin->notes.note.kind < RF_KIND_HOOK; /* hooks and engines may use anything */
-    bool old = plugin->notes.note.major == 1;
-    if (policy && !rf_ok(rf_plugin_imports_check(bytes, NULL, reason))) {
-        if (!old || !rf_ok(rf_plugin_imports_check(bytes, rf_abi1_symbols, reason))) {
-            return refuse(why, "%s: %s", plugin->path, reason);
-        }
-        plugin->notes.unfenced = true;
+    if (policy && !rf_ok(rf_plugin_imports_check(bytes, reason))) {
+        return refuse(why, "%s: %s", plugin->path, reason);
     }
-    plugin->notes.capabilities = old ? 0 : rf_plugin_capabilities(bytes);
+    plugin->notes.capabilities = rf_plugin_capabilities(bytes);
     plugin->notes.content_hash = rf_hash64(bytes, 0);
     return rf_result(RF_OK);
 }
@@ -422,10 +414,9 @@ static bool is_policy(const struct rf_plugin *plugin)
 
 static enum rf_containment containment_of(const struct rf_plugin *plugin)
 {
-    return plugin->helpers != NULL ? RF_CONTAINED_BY_PROCESS
-           : is_policy(plugin) && !plugin->notes.unfenced && rf_guard_protects()
-               ? RF_CONTAINED_BY_KEYS
-               : RF_CONTAINED_NOT;
+    return plugin->helpers != NULL                    ? RF_CONTAINED_BY_PROCESS
+           : is_policy(plugin) && rf_guard_protects() ? RF_CONTAINED_BY_KEYS
+                                                      : RF_CONTAINED_NOT;
 }
 
 bool rf_registry_describe(struct rf_registry *registry, uint32_t index,
@@ -660,14 +651,23 @@ static void ask_check(const struct rf_plugin *plugin, struct rf_plugin_use *use,
     }
 }
 
-/* For rf_ring_fingerprint. Plugins of ABI 1.0 see the names of racks too, but their fingerprints are stored and must not change. */
+/* For rf_ring_fingerprint. */
 static void list_texts(const struct rf_plugin_notes *notes, struct rf_plugin_use *use)
 {
-    for (uint32_t i = 0; notes->note.major != 1 && i < notes->n_options; i++) {
+    for (uint32_t i = 0; i < notes->n_options; i++) {
         if (notes->options[i].type == RF_OPTION_TEXT && use->n_texts < RF_TEXTS_MAX) {
             use->texts[use->n_texts++] = (uint16_t)notes->options[i].offset;
         }
     }
+}
+
+/* The hash in a version that ends with "+for." and 16 hex digits (docs/plugins/porting.md); else 0. */
+static uint64_t replaced_hash_of(const char *version)
+{
+    const char *suffix = strstr(version, "+for.");
+    const char *digits = suffix == NULL ? "" : suffix + strlen("+for.");
+    bool        is_hash = strlen(digits) == 16 && strspn(digits, "0123456789abcdef") == 16;
+    return is_hash ? strtoull(digits, NULL, 16) : 0;
 }
 
 struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *table,
@@ -682,10 +682,10 @@ struct rf_result rf_plugin_use_new(const struct rf_plugin *plugin, const char *t
     }
     use->ops = &plugin->ops;
     use->helpers = plugin->helpers;
-    use->unfenced = plugin->notes.unfenced;
     use->is_shipped = plugin->notes.is_shipped;
     use->table_id = table_id;
     use->content_hash = plugin->notes.content_hash;
+    use->replaced_hash = replaced_hash_of(plugin->notes.note.version);
     snprintf(use->plugin, sizeof(use->plugin), "%s", plugin->notes.note.name);
     snprintf(use->table, sizeof(use->table), "%s", table);
     rf_plugin_options_take(&plugin->notes, tree, document, (uint8_t *)use->options, problems);

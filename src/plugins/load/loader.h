@@ -18,11 +18,9 @@ struct rf_plugin {
         struct rf_storage_ops    storage;
         struct rf_hook_ops       hook; /* only in a process of its own: src/hooks */
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
-    const void *symbol; /* `ringfort_plugin`: an address inside the loaded file */
-    const struct rf_abi1_ops
-                      *abi1;   /* of a plugin of ABI 1.0; `ops` then has the adapter's functions */
-    void              *handle; /* of dlopen */
-    int                fd;     /* the sealed copy of its file */
+    const void        *symbol;     /* `ringfort_plugin`: an address inside the loaded file */
+    void              *handle;     /* of dlopen */
+    int                fd;         /* the sealed copy of its file */
     bool               is_current; /* rf_registry_get returns it */
     struct rf_helpers *helpers;    /* the processes that run its calls; NULL: this one does */
 };

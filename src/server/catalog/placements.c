@@ -32,7 +32,20 @@ bool rf_placements_has_right_one(const struct rf_server_table *table)
 {
     return table->view.side[0].placement != NULL &&
            rf_places_fit(table->places, table->fingerprint,
-                         table->view.side[0].placement->content_hash);
+                         table->view.side[0].placement->content_hash,
+                         table->view.side[0].placement->replaced_hash);
+}
+
+struct rf_tie_advice rf_placements_tie_advice(uint64_t places)
+{
+    struct rf_tie_advice advice = {""};
+    if (places != 0 && places % 2 == 0) {
+        snprintf(
+            advice.text, sizeof(advice.text),
+            ". If this is an exact port of a plugin for ABI 1.0, end its version with +for.%016llx (docs/plugins/porting.md)",
+            (unsigned long long)places);
+    }
+    return advice;
 }
 
 bool rf_placements_load(struct rf_catalog *catalog, const struct rf_server_table *table,

@@ -2,7 +2,8 @@
  * directory keeps a copy for each table, which goes before the file in plugins.dir.
  *
  * `places` of the map names that version. An odd number is its rf_ring_fingerprint, which a rebuilt plugin has, too. An even one stands
- * for the bytes of its file, and is used when the fingerprint does not tell it from the version before.
+ * for the bytes of its file, and is used when the fingerprint does not tell it from the version before. A file for ABI 1.0
+ * cannot be loaded any more, so its port may name that number in its version.
  * Thread: control's, or before there are threads. Blocks: on the disk. */
 #ifndef RF_SERVER_CATALOG_PLACEMENTS_H
 #define RF_SERVER_CATALOG_PLACEMENTS_H
@@ -14,6 +15,11 @@
 
 /* Has this node the placement plugin that the table needs? */
 bool rf_placements_has_right_one(const struct rf_server_table *table);
+/* The end of a message that refuses a plugin: how a port can replace the file that `places` names. Empty for a fingerprint. */
+struct rf_tie_advice {
+    char text[160];
+};
+struct rf_tie_advice rf_placements_tie_advice(uint64_t places);
 /* Loads the table's copy. False: it has none, or one that is refused, which is logged. */
 bool rf_placements_load(struct rf_catalog *catalog, const struct rf_server_table *table,
                         const struct rf_plugin **ret_plugin);

@@ -327,14 +327,16 @@ void rf_tables_fill(struct rf_catalog *catalog, struct rf_server_table *ret_tabl
 
 void rf_tables_set_places(struct rf_server_table *table, uint64_t places)
 {
-    if (table->view.side[0].placement != NULL &&
-        !rf_places_fit(places, table->fingerprint, table->view.side[0].placement->content_hash) &&
+    const struct rf_plugin_use *use = table->view.side[0].placement;
+    if (use != NULL &&
+        !rf_places_fit(places, table->fingerprint, use->content_hash, use->replaced_hash) &&
         table->problem[0] == 0) {
         snprintf(
             table->problem, sizeof(table->problem),
             "plugin '%s' chooses other nodes for the copies than the version that has placed the table. Install the "
-            "file that the other nodes use, and run `ringfort plugin reload %s`",
-            table->config.placement.plugin, table->config.placement.plugin);
+            "file that the other nodes use, and run `ringfort plugin reload %s`%s",
+            table->config.placement.plugin, table->config.placement.plugin,
+            rf_placements_tie_advice(places).text);
     }
     if (places != 0) {
         table->view.layout ^= table->places ^ places;

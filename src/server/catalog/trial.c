@@ -203,7 +203,8 @@ static enum rf_rc try_placement(struct rf_plugin_trial *trial, const struct rf_t
 {
     const struct rf_table *placed = rf_view_table_by_id(trial->view, table->view.id);
     uint64_t               fingerprint = rf_ring_fingerprint(use);
-    bool fits = rf_places_fit(table->places, fingerprint, use->content_hash), alike = false;
+    bool fits = rf_places_fit(table->places, fingerprint, use->content_hash, use->replaced_hash);
+    bool alike = false;
     bool lacks = !rf_placements_has_right_one(table);
     if (slot->next != NULL) { /* the file may be meant for the table's other definition */
         return lacks && fits ? add_swap(trial, table) : RF_OK;
@@ -217,8 +218,8 @@ static enum rf_rc try_placement(struct rf_plugin_trial *trial, const struct rf_t
                    ? add_swap(trial, table)
                    : refuse(
                          trial, RF_CONFLICT,
-                         "this is not the version that has placed the table '%s': install that one here first, and reload it with --this-node",
-                         slot->name);
+                         "this is not the version that has placed the table '%s': install that one here first, and reload it with --this-node%s",
+                         slot->name, rf_placements_tie_advice(table->places).text);
     }
     if (placed == NULL) {
         return refuse(trial, RF_CONFLICT, "mend the table '%s' first: %s", slot->name,

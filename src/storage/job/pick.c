@@ -460,8 +460,7 @@ static bool pick_own(struct picker *self)
 
 /* ---- Strategies --------------------------------------------------------------------------- */
 
-static struct rf_run describe(const struct picker *self, const struct rf_file_run *run,
-                              uint64_t *ret_tombstones)
+static struct rf_run describe(const struct picker *self, const struct rf_file_run *run)
 {
     uint64_t      now_ms = self->place->confirmed_ms;
     struct rf_run sum = {.id = run->files[0]->number,
@@ -472,7 +471,6 @@ static struct rf_run describe(const struct picker *self, const struct rf_file_ru
                          .max_stamp = max_hlc_of(run),
                          .level = run->files[0]->level,
                          .busy = is_free(self, run) ? 0 : 1};
-    *ret_tombstones = 0;
     for (uint32_t i = 0; i < run->n; i++) {
         const struct rf_sst_info *info = rf_sst_info(run->files[i]->sst);
         uint64_t expiry_ms = rf_purge_immortal_rows(info) != 0 ? UINT64_MAX : info->max_expiry_ms;
@@ -482,7 +480,6 @@ static struct rf_run describe(const struct picker *self, const struct rf_file_ru
         sum.max_expiry_ms = expiry_ms > sum.max_expiry_ms ? expiry_ms : sum.max_expiry_ms;
         sum.expired_rows += rf_purge_expired_rows(info, now_ms);
         sum.purgeable_rows += rf_needless_rows(self->part, info, now_ms);
-        *ret_tombstones += info->tombstones;
     }
     return sum;
 }
@@ -495,25 +492,23 @@ static bool ask_strategy(const struct picker *self, struct rf_compaction_out *re
 {
     const struct rf_table_policy *policy = &self->part->table->policy;
     uint32_t                      n = self->runs.n < RF_RUNS_MAX ? self->runs.n : RF_RUNS_MAX;
-    uint64_t                      tombstones[RF_RUNS_MAX];
     bool           has_strategy = policy->compaction != NULL || policy->compaction_default != NULL;
     struct rf_run *runs = has_strategy && n != 0 ? RF_NEW_ARRAY(struct rf_run, n) : NULL;
     if (runs == NULL) {
         return false;
     }
     for (uint32_t i = 0; i < n; i++) {
-        runs[i] = describe(self, &self->runs.list[i], &tombstones[i]);
+        runs[i] = describe(self, &self->runs.list[i]);
     }
-    struct rf_compaction_call call = {.in = {.runs = runs,
-                                             .n_runs = n,
-                                             .now_ms = self->place->wall_ms,
-                                             .free_bytes = self->limits->free_bytes},
-                                      .tombstones = tombstones};
-    bool                      planned =
-        policy->compaction != NULL && rf_compaction_pick(policy->compaction, &call, ret_plan);
+    struct rf_compaction_in in = {.runs = runs,
+                                  .n_runs = n,
+                                  .now_ms = self->place->wall_ms,
+                                  .free_bytes = self->limits->free_bytes};
+    bool                    planned =
+        policy->compaction != NULL && rf_compaction_pick(policy->compaction, &in, ret_plan);
     bool enough = planned && (ret_plan->n_inputs != 0 || n < RF_RUNS_MAX);
     if (!enough && policy->compaction_default != NULL) {
-        planned = rf_compaction_pick(policy->compaction_default, &call, ret_plan) || planned;
+        planned = rf_compaction_pick(policy->compaction_default, &in, ret_plan) || planned;
     }
     rf_mem_free(runs);
     *ret_by_plugin = enough;

@@ -4,15 +4,17 @@ import hashlib
 import itertools
 import json
 import pathlib
+import platform
 import re
 import shutil
 import socket
 import struct
+import subprocess
 import tarfile
 import time
 
 import pytest
-from harness.cluster import Cluster, until, user_files
+from harness.cluster import BIN, ROOT, Cluster, until, user_files
 from harness.edge import crc32c, one_node, start_fails
 from harness.regions import catch_up, nodes_in
 from harness.transfer import run
@@ -212,6 +214,90 @@ def test_former_placement_moves_nothing():
         cluster.start_all()
         assert n1.metric("ringfort_damaged_ranges") == 0 and not (n1.dir / "data/restored").exists()
         assert_items(n2, {"single": cluster.expected["items"]["single"]})
+
+
+def own_plugins(cluster):
+    """Gives the nodes a copy of the shipped plugins, which the test may change."""
+    if platform.machine() != "x86_64":
+        pytest.skip("the binaries are for x86-64 processors")
+    folder = shutil.copytree(BIN.parent / "lib/ringfort/plugins", cluster.dir / "plugins")
+    folder.chmod(0o755)
+    cluster.edit(lambda text: re.sub(r'(?<=plugins: {dir: ")[^"]*', str(folder), text))
+    return folder
+
+
+def build_port(folder, name, version="2.0", more="0"):
+    """Builds the port that the manual shows. It skips `more` further nodes."""
+    source = re.search(r"```c\n(.*?)```", (ROOT / "docs/plugins/porting.md").read_text(), re.DOTALL)[1]
+    source = source.replace('"placement-skip", "2.0"', f'"{name}", "{version}"').replace("options->skip;", f"options->skip + ({more});")
+    subprocess.run(["gcc", "-shared", "-fPIC", f"-I{ROOT}/include", "-xc", "-", "-o", folder / f"{name}.so"], input=source, text=True, check=True)
+    (folder / f"{name}.so").chmod(0o644)
+
+
+def reload_on_each(cluster, name):
+    return [node.request("POST", "/admin/v1/plugins/reload", params={"plugin": name, "this_node": "true"}) for node in cluster.nodes]
+
+
+HOW_TO_PORT = "it was built for ABI 1.0, which this release does not load. Port its source to this server's header and rebuild it"
+ON_REAL_RING = "candidates->name[0] == 'n'"  # as in make_abi1.py
+
+
+def test_a_plugin_of_abi_1_is_refused_until_it_is_replaced():
+    """The directories are converted while the table lacks its placement, and the table is whole afterwards."""
+    with Kept(EARLY) as cluster:
+        n1, n2, _ = cluster.nodes
+        plugin = own_plugins(cluster) / "placement-simple.so"
+        rebuilt = plugin.read_bytes()
+        plugin.write_bytes((ROOT / "tests/abi/1.0/placement-simple.so").read_bytes())
+        for words in (("plugin", "info", plugin), ("plugin", "check", plugin), ("config", "check", n1.dir / "ringfort.yaml")):
+            done = cluster.cli(*words, check=False)
+            assert done.returncode != 0 and HOW_TO_PORT in done.stdout + done.stderr, done
+        cluster.start_all()
+        assert HOW_TO_PORT in n1.log() and HOW_TO_PORT in n1.get("r0-5", table="pair").text
+        assert all(HOW_TO_PORT in answer.text for answer in reload_on_each(cluster, "placement-simple"))
+        plugin.write_bytes(rebuilt)
+        assert all(answer.ok for answer in reload_on_each(cluster, "placement-simple"))
+        assert_items(n2, {"pair": cluster.expected["items"]["pair"]})
+
+
+@pytest.mark.scenario
+def test_ported_placements_find_all_items():
+    """Ports that choose other nodes are refused, and so is one for a tied table that does not name the old file. No item is lost meanwhile."""
+    with Kept("plugins/abi1") as cluster:
+        n1, n2, n3 = cluster.nodes
+        folder = own_plugins(cluster)
+        build_port(folder, "placement-skip", more="1")
+        build_port(folder, "placement-tied", more=ON_REAL_RING)
+        cluster.start_all()
+        problems = {table["name"]: table.get("problem", "") for table in n1.status()["tables"]}
+        assert all("chooses other nodes" in problems[table] and n1.get("logged-0", table=table).status_code == 503 for table in ("skipping", "tied"))
+        assert "+for." not in problems["skipping"]
+        suffix = re.search(r"\+for\.[0-9a-f]{16}", problems["tied"])[0]
+        build_port(folder, "placement-tied", "2.0+for.0123456789abcde2", ON_REAL_RING)
+        assert all(answer.status_code == 409 and suffix in answer.text for answer in reload_on_each(cluster, "placement-tied"))
+
+        build_port(folder, "placement-skip")
+        build_port(folder, "placement-tied", "2.0" + suffix, ON_REAL_RING)
+        assert all(answer.ok for name in ("placement-skip", "placement-tied") for answer in reload_on_each(cluster, name))
+        assert_items(n2, cluster.expected["items"])
+        cluster.restart()
+        assert_items(n3, cluster.expected["items"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("restores", [False, True], ids=["directories", "snapshots"])
+def test_ported_placements_at_the_first_start(restores):
+    """A directory has a copy of the old plugin, which is passed over. A snapshot has none."""
+    with Kept("plugins/abi1") as cluster:
+        folder = own_plugins(cluster)
+        build_port(folder, "placement-skip")
+        build_port(folder, "placement-tied", "2.0+for.ec6e7b39d1673f3a", ON_REAL_RING)
+        for node in cluster.nodes if restores else []:
+            backup = shutil.move(node.dir / "data/snapshots", node.dir / "backup")
+            shutil.rmtree(node.dir / "data")
+            cluster.cli("storage", "restore", *backup.iterdir(), "--data-dir", node.dir / "data", "--whole-cluster")
+        cluster.start_all()
+        assert_items(cluster.nodes[0], cluster.expected["in_snapshots" if restores else "items"])
 
 
 def test_damaged_log_of_an_old_directory():

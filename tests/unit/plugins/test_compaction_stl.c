@@ -33,7 +33,7 @@ static struct rf_compaction_out ask(struct stl *stl, const struct rf_run *runs, 
 {
     struct rf_compaction_out plan;
     struct rf_compaction_in  in = {.runs = runs, .n_runs = n, .free_bytes = free_bytes};
-    assert_true(rf_compaction_pick(stl->plugin, &(struct rf_compaction_call){.in = in}, &plan));
+    assert_true(rf_compaction_pick(stl->plugin, &in, &plan));
     assert_int_equal(0, plan.output_max_bytes);
     return plan;
 }

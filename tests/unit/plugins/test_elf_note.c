@@ -311,12 +311,12 @@ static void cut_everywhere(void **state)
     struct rf_slice file = read_file(RF_TEST_PLUGINS "/conflict-largest.so");
     assert_rc_ok(rf_plugin_notes_read(file, notes, why));
     assert_string_equal("conflict-largest", notes->note.name);
-    assert_rc_ok(rf_plugin_imports_check(file, NULL, why));
+    assert_rc_ok(rf_plugin_imports_check(file, why));
     for (size_t n = 0; n < file.size; n += n < 4096 ? 1 : 97) {
         uint8_t *copy = malloc(n == 0 ? 1 : n);
         memcpy(copy, file.data, n);
         (void)rf_plugin_notes_read(rf_slice(copy, n), notes, why).rc;
-        (void)rf_plugin_imports_check(rf_slice(copy, n), NULL, why).rc;
+        (void)rf_plugin_imports_check(rf_slice(copy, n), why).rc;
         (void)rf_plugin_capabilities(rf_slice(copy, n));
         free(copy);
     }
@@ -334,19 +334,19 @@ static void imports(void **state)
     uint8_t        *name = memmem(bytes, file.size, "\0memcmp\0", 8);
     assert_non_null(name);
     memcpy(name + 1, "socket", 6);
-    assert_rc(RF_PLUGIN_REFUSED, rf_plugin_imports_check(file, NULL, why));
+    assert_rc(RF_PLUGIN_REFUSED, rf_plugin_imports_check(file, why));
     assert_non_null(strstr(why, "it imports 'socket'"));
     memcpy(name + 1, "memcmp", 6);
-    assert_rc_ok(rf_plugin_imports_check(file, NULL, why));
+    assert_rc_ok(rf_plugin_imports_check(file, why));
     uint8_t *library = memmem(bytes, file.size, "\0libc.so.6", 11);
     assert_non_null(library);
     library[4] = 'x';
-    assert_rc(RF_PLUGIN_REFUSED, rf_plugin_imports_check(file, NULL, why));
+    assert_rc(RF_PLUGIN_REFUSED, rf_plugin_imports_check(file, why));
     assert_non_null(strstr(why, "it needs the library 'libx.so.6'"));
     library[4] = 'c';
     for (size_t i = 0; i < file.size; i++) {
         bytes[i] = (uint8_t)~bytes[i];
-        (void)rf_plugin_imports_check(file, NULL, why).rc;
+        (void)rf_plugin_imports_check(file, why).rc;
         bytes[i] = (uint8_t)~bytes[i];
     }
     free(bytes);
