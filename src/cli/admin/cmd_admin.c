@@ -164,11 +164,8 @@ static int run_status(struct rf_cli *cli)
     if (root == NULL) {
         return code;
     }
-    json_t *health = json_object_get(root, "health"); /* release 0.1 has none */
-    if (health != NULL) {
-        rf_cli_print_health(health);
-        printf("\n");
-    }
+    rf_cli_print_health(json_object_get(root, "health"));
+    printf("\n");
     printf("cluster %s (%s), seen by %s, which is %s\n\n", rf_cli_text(root, "cluster"),
            rf_cli_text(root, "cluster_id"), rf_cli_text(root, "node"), rf_cli_text(root, "state"));
     print_disk(json_object_get(root, "disk"));

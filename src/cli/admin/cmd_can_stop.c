@@ -86,38 +86,20 @@ static void print_answer(json_t *answer)
     }
 }
 
-static bool lacks_route(json_t *answer)
-{
-    return rf_cli_is(answer, "code", "RF-ROUTE-NOT-FOUND");
-}
-
-/* Skips the nodes of earlier releases. Results as of rf_cli_request; *answer is replaced by the body. */
-static int ask(struct rf_cli *cli, const char *target, struct rf_http_result *result,
-               json_t **answer)
-{
-    int code = RF_EXIT_OK;
-    for (uint32_t i = 0; i == 0 || (lacks_route(*answer) && i < cli->n_urls + cli->n_spare_urls);
-         i++) {
-        cli->url_at += i != 0;
-        code = rf_cli_request(cli, "GET", target, rf_slice(NULL, 0), result);
-        json_decref(*answer);
-        *answer = code == RF_EXIT_OK ? rf_cli_parse(result) : NULL;
-    }
-    return code;
-}
-
-/* A node that is upgraded may just be starting, so the lack of one is waited for too. */
+/* Results as of rf_cli_request; *answer is replaced by the last body. */
 static int ask_until_yes(struct rf_cli *cli, const char *target, struct rf_http_result *result,
                          json_t **answer)
 {
     uint64_t end_us = rf_clock_now().mono_us + (uint64_t)options.wait_s * SECOND_US, notice_us = 0;
     for (;;) {
         uint64_t began_us = rf_clock_now().mono_us;
-        int      code = ask(cli, target, result, answer);
+        int      code = rf_cli_request(cli, "GET", target, rf_slice(NULL, 0), result);
+        json_decref(*answer);
+        *answer = code == RF_EXIT_OK ? rf_cli_parse(result) : NULL;
         uint64_t now_us = rf_clock_now().mono_us;
         bool     may_change = code != RF_EXIT_OK      ? code == RF_EXIT_UNAVAILABLE
                               : result->status == 200 ? !rf_cli_is_true(*answer, "can_stop")
-                                                      : result->status >= 500 || lacks_route(*answer);
+                                                      : result->status >= 500;
         if (!may_change || now_us >= end_us) {
             return code;
         }
@@ -125,9 +107,7 @@ static int ask_until_yes(struct rf_cli *cli, const char *target, struct rf_http_
             json_t *table = json_array_get(json_object_get(*answer, "affected_tables"), 0);
             notice_us = now_us + NOTICE_US;
             rf_notice("waiting%s%s",
-                      lacks_route(*answer) ? " for a node of release 0.4.0 or later"
-                      : table != NULL      ? ": keys would lose their quorum in the table "
-                                           : "",
+                      table != NULL ? ": keys would lose their quorum in the table " : "",
                       rf_cli_text_or_empty(table, "name"));
             print_obstacles(stderr, json_object_get(*answer, "obstacles"));
         }
@@ -139,11 +119,6 @@ static int ask_until_yes(struct rf_cli *cli, const char *target, struct rf_http_
 
 static int conclude(const struct rf_cli *cli, const struct rf_http_result *result, json_t *answer)
 {
-    if (lacks_route(answer)) {
-        rf_notice("only nodes of release 0.4.0 or later can tell: upgrade one node, and ask it "
-                  "with --node NAME");
-        return RF_EXIT_FAILED;
-    }
     if (!json_is_boolean(json_object_get(answer, "can_stop"))) {
         return rf_cli_problem(cli, result);
     }

@@ -59,10 +59,6 @@ static int run_health(struct rf_cli *cli)
 {
     json_t *root = NULL;
     int     code = rf_cli_ask(cli, "GET", "/admin/v1/health", rf_slice(NULL, 0), &root);
-    if (code == RF_EXIT_NOT_FOUND) {
-        fputs("  a node of release 0.1 gives no verdict: ask one that is upgraded\n", stderr);
-        return RF_EXIT_FAILED;
-    }
     if (root == NULL) {
         return code;
     }

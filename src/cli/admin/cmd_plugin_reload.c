@@ -37,10 +37,6 @@ static int ask(struct rf_cli *cli, const char *commit, json_t **answer)
     if (code == RF_EXIT_OK && (result.status != 200 || *answer == NULL)) {
         code = rf_cli_problem(cli, &result);
     }
-    if (rf_cli_is(*answer, "code", "RF-ROUTE-NOT-FOUND")) {
-        fputs("  the node runs an earlier release, which takes a new version at a restart\n",
-              stderr);
-    }
     rf_buf_fini(&target);
     rf_buf_fini(&result.body);
     return code;

@@ -37,7 +37,7 @@ static void print_plugin(json_t *plugin)
     }
 }
 
-/* One line with the plugins in use that are contained in this way. A node of an earlier release does not say. */
+/* One line with the plugins in use that are contained in this way. */
 static void print_contained(json_t *plugins, const char *containment, const char *heading)
 {
     size_t  i = 0, n = 0;
@@ -125,9 +125,6 @@ static void print_versions(json_t *status)
     json_t *versions = json_object_get(status, "plugin_versions"), *one = NULL;
     json_t *unknown = json_object_get(status, "plugin_versions_unknown");
     size_t  i = 0;
-    if (versions == NULL) {
-        return; /* a node of an earlier release */
-    }
     printf("\n");
     rf_cli_print_plugin_differences(status);
     printf("%-24s %-10s %-9s %s\n", "IN THE CLUSTER", "VERSION", "HASH", "NODES");
@@ -140,7 +137,7 @@ static void print_versions(json_t *status)
     if (json_array_size(unknown) != 0) {
         printf("no report from ");
         print_nodes(unknown);
-        printf(": down, just started, or of an earlier release\n");
+        printf(": down, or just started\n");
     }
 }
 

@@ -244,9 +244,7 @@ static int run_repair_start(struct rf_cli *cli)
     }
     rf_json_bool(&body, "full", options.full);
     rf_json_bool(&body, "accept_loss", options.accept_loss);
-    if (options.discard_engine) { /* earlier releases refuse the member */
-        rf_json_bool(&body, "discard_engine", true);
-    }
+    rf_json_bool(&body, "discard_engine", options.discard_engine);
     rf_json_close(&body, "}");
     int code = rf_cli_request(cli, "POST", PATH, rf_buf_slice(&body), &result);
     rf_buf_fini(&body);

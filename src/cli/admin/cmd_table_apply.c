@@ -89,13 +89,9 @@ static void print_differences(json_t *differences)
     }
 }
 
-/* Prints {"tables": [...]}. The members of a single table also stand at the top, where scripts of earlier releases look for them. */
 static int print_results(json_t *results)
 {
-    json_t *root =
-        json_array_size(results) == 1 ? json_copy(json_array_get(results, 0)) : json_object();
-    json_object_set(root, "tables", results);
-    return rf_cli_print_json(root);
+    return rf_cli_print_json(json_pack("{sO}", "tables", results));
 }
 
 /* The nodes copy rows for the new definition. Waits for the end, and checks that the change was not cancelled. */

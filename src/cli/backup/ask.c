@@ -40,11 +40,6 @@ bool rf_ask_get(struct rf_worker *worker, const char *target)
 json_t *rf_ask_inventory(struct rf_worker *worker)
 {
     if (!rf_ask_get(worker, "/admin/v1/inventory")) {
-        if (worker->client.result.status == 404) {
-            rf_err_set(&worker->error, RF_WRONG_VERSION,
-                       "%s runs a release without backups: upgrade it, or name another node",
-                       worker->client.http.address);
-        }
         return NULL;
     }
     json_t  *inventory = rf_ask_answer(worker);

@@ -96,21 +96,9 @@ static bool check_regions(struct rf_worker *worker, const struct rf_restore_plan
 
 static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan *plan)
 {
-    json_t  *owners = json_object_get(plan->inventory, "owners");
     uint64_t now_ms = rf_member_u64(plan->inventory, "time_ms");
     uint64_t ended_ms = rf_member_u64(plan->manifest, "ended_ms");
     char     now[32], ended[32];
-    /* Later releases judge that for each table, in rf_target_check. */
-    bool needs_all = !json_is_true(json_object_get(plan->inventory, "checks_restores"));
-    for (size_t i = 0; needs_all && i < json_array_size(owners); i++) {
-        json_t *owner = json_array_get(owners, i);
-        if (!json_is_true(json_object_get(owner, "alive"))) {
-            return RF_FAIL(
-                &worker->error, RF_QUORUM_UNAVAILABLE,
-                "before release 0.4.0 a restore needs all nodes, and %s is down: start it, or take it out of the cluster",
-                rf_cli_text(owner, "name"));
-        }
-    }
     if (worker->pool->options->copies > count_owners(plan, NULL)) {
         return RF_FAIL(&worker->error, RF_CONFLICT,
                        "--copies %ld needs so many nodes with data, and the cluster has %lld",

@@ -96,8 +96,8 @@ static bool ask_target(struct rf_worker *worker, const char *target)
         worker, (struct rf_node_request){{.method = "GET", .target = target}, .is_whole = is_page});
 }
 
-/* Allows a degraded page only after all URLs have failed once, since a node that is cut off would give one without need. Releases before
- * 0.4 refuse the parameter. @param target has room for it */
+/* Allows a degraded page only after all URLs have failed once, since a node that is cut off would give one without need.
+ * @param target has room for it */
 static bool ask_degrading(struct rf_worker *worker, char *target)
 {
     struct rf_node_client *client = &worker->client;
@@ -113,18 +113,6 @@ static bool ask_degrading(struct rf_worker *worker, char *target)
         atomic_store(&worker->pool->degrades, true);
     }
     memcpy(target + size, DEGRADED, sizeof(DEGRADED));
-    for (uint32_t i = 0; i < client->n_urls; i++) {
-        bool good = ask_target(worker, target);
-        if (good || client->result.status != 400) {
-            return good;
-        }
-        client->url_at = (client->url_at + 1) % client->n_urls;
-    }
-    static atomic_flag is_told = ATOMIC_FLAG_INIT;
-    if (!atomic_flag_test_and_set(&is_told)) {
-        rf_notice("--degraded needs a node of release 0.4.0 or later, so it has no effect");
-    }
-    target[size] = 0;
     return ask_target(worker, target);
 }
 
@@ -168,12 +156,11 @@ static bool knows_names(const struct reading *reading, struct rf_slice rows)
     return true;
 }
 
-/* The rest of the unit comes in whole rows once an old row is new to it, or a node of release 0.2 has refused the parameter. */
+/* The rest of the unit comes in whole rows once an old row is new to it. */
 static bool get_page(struct reading *reading, struct rf_row_page *ret_page)
 {
     bool good = ask_page(reading, ret_page);
-    if (reading->known_ms == 0 || (good ? knows_names(reading, ret_page->rows)
-                                        : reading->worker->client.result.status != 400)) {
+    if (reading->known_ms == 0 || !good || knows_names(reading, ret_page->rows)) {
         return good;
     }
     reading->known_ms = 0;

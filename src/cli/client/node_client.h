@@ -27,7 +27,7 @@ struct rf_node_request {
     bool                is_serial;     /* but only one after the other */
     bool needs_new_table; /* 404 and 409 may mean that a node does not know the table yet */
     bool is_for_item;     /* one item, by the rules of docs/clients.md */
-    bool is_of_feed;      /* it only reads, and nodes before 0.4.0 lack its route */
+    bool is_of_feed;      /* it only reads, although its method is POST */
     /* Tells the body of a success from a proxy's page or a part of it. NULL: it is a JSON object. */
     bool (*is_whole)(struct rf_slice body);
 };

@@ -120,12 +120,6 @@ struct rf_try_verdict rf_try_judge(const struct rf_node_request *request, const 
         strncmp(code, "RF-", 3) == 0) {
         rf_err_set(error, RF_IO_ERROR, "%s (%s)", detail, code);
         verdict = judge_problem(request, status, problem, patience_s);
-        if (request->is_of_feed && has_code(problem, RF_ROUTE_NOT_FOUND)) {
-            rf_err_set(error, RF_IO_ERROR,
-                       "`changes` needs a node of release 0.4.0 or later, and %s is older (%s)",
-                       address, code);
-            verdict.ending = RF_TRY_NODE_IS_OUT;
-        }
     } else {
         rf_err_set(error, RF_IO_ERROR, "the answer of %s (status %u) is not that of a node",
                    address, status);

@@ -157,16 +157,6 @@ static bool send_for_item(struct rf_node_client *client, const struct rf_http_ca
     return rf_node_client_send(client, &request);
 }
 
-/* While a member runs 0.3.0 or earlier, updates and conditions take no key. */
-static bool refuses_key(const struct rf_http_result *result)
-{
-    json_t *problem = result->status == 400 ? rf_cli_parse(result) : NULL;
-    bool    refuses = rf_cli_is(problem, "code", "RF-BAD-REQUEST") &&
-                   strstr(rf_cli_text(problem, "detail"), "Idempotency-Key") != NULL;
-    json_decref(problem);
-    return refuses;
-}
-
 int rf_cli_send_item(struct rf_cli *cli, const char *table, struct rf_http_call call,
                      bool makes_key, struct rf_http_result *result)
 {
@@ -189,12 +179,7 @@ int rf_cli_send_item(struct rf_cli *cli, const char *table, struct rf_http_call 
                                                       : client.n_urls > TRIES ? client.n_urls
                                                                               : TRIES,
                                              .late_ms = cli->late_ms != 0 ? cli->late_ms : LATE_MS};
-    bool is_answered = send_for_item(&client, &call);
-    if (call.idempotency_key == key && refuses_key(&client.result)) {
-        call.idempotency_key = NULL;
-        is_answered = client.is_in_doubt || send_for_item(&client, &call);
-    }
-    return conclude(cli, &client, &call, is_answered, result);
+    return conclude(cli, &client, &call, send_for_item(&client, &call), result);
 }
 
 json_t *rf_cli_parse(const struct rf_http_result *result)

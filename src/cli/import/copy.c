@@ -36,10 +36,6 @@ static int check_target(struct rf_import_copy *copy, struct rf_slice source)
             copy,
             "the feed comes from the very table that this import would write, and would undo newer writes there; give import the --profile or --table of the copy");
     }
-    if (source.size > 2 && target->source[0] == 0 && !copy->has_mark) {
-        rf_notice(
-            "warning: a node before 0.4.0 cannot tell whether this import writes the feed's own table");
-    }
     if (target->combines && copy->is_exact) {
         return refuse(
             copy,

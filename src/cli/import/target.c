@@ -18,7 +18,7 @@ int rf_import_target_learn(struct rf_import_target *target, struct rf_transfer *
     *target = (struct rf_import_target){
         .is_known = transfer->client.result.status == 200,
         .is_crdt = is_crdt,
-        .has_counters = is_crdt && !json_is_false(json_object_get(ring, "has_counters")),
+        .has_counters = rf_cli_is_true(ring, "has_counters"),
         .combines = is_crdt || rf_cli_is(ring, "conflict_plugin", "conflict-siblings") ||
                     rf_cli_is(ring, "conflict_plugin", "conflict-json-merge"),
         .delimiter = "/",

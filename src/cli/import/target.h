@@ -9,9 +9,9 @@ struct rf_import_target {
     char   table[64];
     bool   is_known; /* false: the node has refused to tell */
     bool   is_crdt;
-    bool   has_counters;  /* also if it may have them: a node of 0.3 does not tell */
+    bool   has_counters;
     bool   combines;      /* a shipped plugin adds a write to what is there */
-    char   source[128];   /* its name in a feed; empty before 0.4 */
+    char   source[128];   /* its name in a feed */
     char   delimiter[32]; /* of its key groups, or "/" */
     size_t delimiter_size;
 };

@@ -71,10 +71,6 @@ static int ask(struct rf_transfer *transfer, const char *target, struct rf_slice
     if (client->result.status == 200 && scan_page(rf_buf_slice(&client->result.body), page)) {
         return RF_EXIT_OK;
     }
-    if (strstr(client->error.text, rf_rc_code(RF_ROUTE_NOT_FOUND)) != NULL) {
-        rf_notice("%s", client->error.text);
-        return RF_EXIT_FAILED;
-    }
     return is_answered ? rf_cli_problem(transfer->cli, &client->result)
                        : rf_cli_no_answer(transfer->cli, &client->error);
 }

@@ -108,7 +108,8 @@ static const char *table_name(void)
 }
 
 /* A write with an idempotency key needs a majority of the replicas, as a condition does anyway. So a plain one gets none with --w, nor
- * with a single URL unless --tries asks for retries. Spare URLs do not count: `dev env` sets them for scripts that know nothing of them. */
+ * with a single URL unless --tries asks for retries. Spare URLs do not count: `dev env` sets them for scripts that know nothing of them.
+ * Nodes refuse a key for a conditional write with --explain. */
 static int send_write(struct rf_cli *cli, const char *method, const char *target,
                       struct rf_slice body, struct rf_http_result *result)
 {
@@ -121,7 +122,8 @@ static int send_write(struct rf_cli *cli, const char *method, const char *target
     bool                has_condition = options.if_match != NULL || options.if_none_match != NULL;
     bool                wants_retries = cli->n_urls > 1 || cli->tries > 1;
     return rf_cli_send_item(cli, has_condition ? NULL : table_name(), call,
-                            has_condition || (wants_retries && options.w == 0), result);
+                            has_condition ? !options.explain : wants_retries && options.w == 0,
+                            result);
 }
 
 static int finish(struct rf_cli *cli, int code, uint16_t expected, struct rf_http_result *result,

@@ -122,7 +122,6 @@ static void add_range(struct rf_buf *target)
                   options.prefixes.n == 0 || options.prefixes.items[0][0] == 0
                       ? NULL
                       : options.prefixes.items[0]);
-    /* A node that cannot list in order refuses these, as does one that does not know them. */
     rf_target_add(target, "&start=", options.start);
     rf_target_add(target, "&end=", options.end);
     rf_target_add(target, "&reverse=", options.reverse ? "true" : NULL);

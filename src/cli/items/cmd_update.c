@@ -111,10 +111,6 @@ static int send_update(struct rf_cli *cli, struct rf_slice body, struct rf_http_
     int code = has_key && !target.failed ? rf_cli_send_item(cli, NULL, call, true, result)
                                          : RF_EXIT_FAILED;
     rf_buf_fini(&target);
-    if (code == RF_EXIT_OK && result->status == 405 && !cli->json) {
-        rf_notice("this node runs a release before 0.3.0, which has no updates");
-        return RF_EXIT_FAILED;
-    }
     return code == RF_EXIT_OK && result->status != 200 && result->status != 204
                ? rf_cli_problem(cli, result)
                : code;

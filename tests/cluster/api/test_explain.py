@@ -220,6 +220,8 @@ def test_the_command_line_explains(shared):
     assert run("get", "cli").stderr == ""
     as_json = run("get", "cli", "--explain", "-o", "json")
     assert '"explain":{' in as_json.stdout and as_json.stderr == ""
+    conditional = run("put", "cli", "value", "--if-match", "*", "--explain")  # nodes refuse an idempotency key for this
+    assert conditional.returncode == 0 and "n1" in conditional.stderr, conditional.stderr
     gone = run("del", "cli", "--explain")
     assert gone.stdout == "deleted\n" and "delete by n1: " in gone.stderr
     missing = run("get", "cli", "--explain")

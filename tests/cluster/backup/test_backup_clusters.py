@@ -89,7 +89,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
             headers = {name: value for name, value in self.headers.items() if name in ("If-Match", "Content-Type")}
             with requests.Session() as session:
                 session.trust_env = False
-                answer = session.request(self.command, node.url + self.server.edit(self.path), data=body, verify=node.session.verify, timeout=60,
+                answer = session.request(self.command, node.url + self.path, data=body, verify=node.session.verify, timeout=60,
                                          headers={**node.session.headers, **headers})
             self.server.sizes.append(len(answer.content))
             self.server.after(f"{self.command} {self.path.partition('?')[0]}" + (" restoring" if b"restoring: " in body else ""))
@@ -99,7 +99,7 @@ class Relay(socketserver.ThreadingUnixStreamServer):
     def __init__(self, path, node):
         super().__init__(str(path), self.Handler)
         self.node, self.url, self.after = node, f"unix:{path}", lambda request: None
-        self.edit, self.sizes = lambda target: target, []
+        self.sizes = []
         threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
 
     def server_close(self):
@@ -181,7 +181,7 @@ def test_create_is_killed_at_each_stage(site, relay, tmp_path):
 
 @pytest.mark.slow
 def test_known_rows_come_as_names(site, relay, tmp_path):
-    """A later backup gets little more than the changes, and all rows from a node that refuses the parameter for that, as release 0.2 does."""
+    """A later backup gets little more than the changes."""
     node = site.nodes[0]
 
     def create():
@@ -196,8 +196,6 @@ def test_known_rows_come_as_names(site, relay, tmp_path):
     assert create() < 0.1
     run("restore", "--from", tmp_path, "--table", "named", "--as", "copy", cluster=site)
     assert stored_rows(node, "copy") == stored_rows(node, "named")
-    relay.edit = lambda target: target.replace("known_ms", "unknown")
-    assert create() > 1
     for table in ("named", "copy"):
         site.ask(node, "table", "drop", table)
 

@@ -94,6 +94,7 @@ def test_several_tables(node, tmp_path):
     assert [(one["result"], one["differences"]) for one in compared] == [("same", []), ("different", difference)]
     applied = json.loads(run(node, "table", "apply", two, write(tmp_path, "third.yaml", single("third").encode("utf-16")), "-o", "json"))
     assert [(one["name"], one["result"]) for one in applied["tables"]] == [("orders", "unchanged"), ("invoices", "changed"), ("third", "made")]
+    assert list(json.loads(run(node, "table", "diff", tmp_path / "third.yaml", "-o", "json"))) == ["tables"], "one table has the same form"
     stopped = run(node, "table", "apply", tmp_path / "third.yaml", write(tmp_path, "x.yaml", single("x", "conflict: {plugin: none}")), two, code=1)
     assert "third was applied" in stopped and "x has failed" in stopped and "invoices was not applied" in stopped
     for name in ("orders", "invoices"):
