@@ -46,7 +46,7 @@ function describeDisk({disk_free_bytes: free, disk_total_bytes: total}) {
   return total ? [html("meter", {value: total - free, max: total, high: 0.85 * total, optimum: 0}), `${bytes(free)} free`] : toned("quiet", "no size");
 }
 
-// A node that is down or runs release 0.1 has no figures.
+// A node that is down has no figures.
 function describeLoad({figures}) {
   const unknown = () => toned("quiet", "–");
   if (!figures) return FIGURES.map(unknown);

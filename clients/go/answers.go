@@ -126,7 +126,7 @@ func (r *response) rank() int {
 		switch r.problem.Code {
 		case "":
 			return ofGateway
-		case "RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT", noRoute:
+		case "RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT":
 			return outOfService
 		}
 	}
@@ -142,9 +142,4 @@ func (r *response) settles(asked *request) bool {
 		return asked.agreed && asked.isSafe()
 	}
 	return r.trouble().WriteOutcome == "applied"
-}
-
-// refusesKey is true of updates and conditions until all members are newer than 0.3.0.
-func (r *response) refusesKey() bool {
-	return r.trouble().Code == "RF-BAD-REQUEST" && strings.Contains(r.problem.Detail, "Idempotency-Key")
 }

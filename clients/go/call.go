@@ -49,9 +49,6 @@ func (c *cluster) send(ctx context.Context, r request) (*response, error) {
 	if c.config.Traceparent != nil {
 		r.traceparent = c.config.Traceparent(ctx)
 	}
-	if r.ofFeed {
-		r.tooOld = map[string]bool{}
-	}
 	c.hedges.add(0.01)
 	c.retries.add(0.1)
 	one := &call{cluster: c, ctx: ctx, r: &r, began: thisMoment(), delay: pollDelay, ended: make(chan *try, 2), over: make(chan struct{}),
@@ -231,10 +228,8 @@ func (c *call) isFinal(answer *response, took time.Duration) bool {
 	case answer.problem == nil:
 		return answer.outage == nil
 	}
-	return !answer.problem.Retryable && !c.isTooOld(answer)
+	return !answer.problem.Retryable
 }
-
-func (c *call) isTooOld(answer *response) bool { return c.r.ofFeed && answer.trouble().Code == noRoute }
 
 func (c *call) learn(winner *try) {
 	node := c.nodes.at(winner.node)
@@ -262,12 +257,6 @@ func (c *call) fail(failed *try) {
 		c.best = answer
 	}
 	c.inDoubt = c.inDoubt || answer.trouble().WriteOutcome == "unknown"
-	if c.isTooOld(answer) { // the node is well, and this costs no try
-		if c.r.tooOld[failed.node] = true; !c.refused {
-			c.triesLeft++
-		}
-		return
-	}
 	rest := randomBelow(firstPause << least(c.failures, 7))
 	if c.failures++; answer.status == 429 {
 		seconds, _ := strconv.ParseUint(answer.header.Get("Retry-After"), 10, 16)

@@ -15,7 +15,6 @@ import (
 const (
 	feedWait    = 15 * time.Second // for which a node may hold an empty answer back
 	outagePause = time.Second      // at most
-	noRoute     = "RF-ROUTE-NOT-FOUND"
 )
 
 // ChangeKind says what a line of a feed means.
@@ -103,7 +102,7 @@ func (c *Client) nextChanges(ctx context.Context, r *request, once bool) (*feedP
 			answer, err = c.send(ctx, *r)
 		}
 		page, err := decode[feedPage](answer, err)
-		// Until a node has answered, the URLs may be wrong. During an upgrade, the only nodes with the route may be down.
+		// Until a node has answered, the URLs may be wrong.
 		problem := problemOf(err)
 		isOutage := passes(err) && (r.nodes != nil || problem.Code != "")
 		switch {
@@ -112,8 +111,6 @@ func (c *Client) nextChanges(ctx context.Context, r *request, once bool) (*feedP
 			return &page, nil
 		case problem.Code == "RF-INVALID-VALUE" && strings.Contains(problem.Detail, "cursor"):
 			return nil, errors.New("ringfort: the cursor is not the text of one that Changes has given")
-		case problem.Code == noRoute:
-			problem.Detail, isOutage = "Changes needs a node of release 0.4.0 or later", r.nodes != nil
 		}
 		if ctx.Err() != nil && r.nodes != nil {
 			return nil, ctx.Err()

@@ -76,15 +76,14 @@ type Client struct {
 
 // cluster is what the clients of all tables share.
 type cluster struct {
-	config     Config
-	transport  *http.Transport
-	closed     atomic.Bool
-	stamps     stamps
-	nodes      nodes
-	latencies  latencies
-	hedges     budget
-	retries    budget                    // while all nodes are overloaded
-	keyRefused atomic.Pointer[time.Time] // when a node last took no idempotency key for an update or a condition
+	config    Config
+	transport *http.Transport
+	closed    atomic.Bool
+	stamps    stamps
+	nodes     nodes
+	latencies latencies
+	hedges    budget
+	retries   budget // while all nodes are overloaded
 
 	mu         sync.Mutex
 	regions    regions

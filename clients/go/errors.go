@@ -37,7 +37,7 @@ type Error struct {
 	WriteOutcome string `json:"write_outcome"`
 	Retryable    bool   `json:"retryable"`
 	RequestID    string `json:"request_id"`
-	// Reason says why an update was refused: "bound", "test", "missing" or "data". Older nodes and custom plugins give none.
+	// Reason says why an update was refused: "bound", "test", "missing" or "data". Custom plugins may give none.
 	Reason string `json:"reason"`
 	// Fields are the parts of the request that are wrong.
 	Fields []struct{ Pointer, Detail string } `json:"errors"`

@@ -14,9 +14,8 @@ import (
 )
 
 const (
-	itemPath   = "/api/v1/item"
-	waitMax    = 30 * time.Second // of one request of a watch
-	keylessFor = time.Minute      // updates and conditions get no idempotency key, after a node has refused one
+	itemPath = "/api/v1/item"
+	waitMax  = 30 * time.Second // of one request of a watch
 )
 
 // Item is an item as it was read or written.
@@ -200,25 +199,14 @@ func condition(ifVersion string, ifAbsent, ifExists bool) (map[string]string, er
 	return header, nil
 }
 
-// sendAgreed sends an update or a conditional write, with an idempotency key if the cluster takes one for these.
+// sendAgreed sends an update or a conditional write.
 func (c *Client) sendAgreed(ctx context.Context, key string, r request, ownKey string) (*response, error) {
 	if ownKey != "" {
 		r.header["Idempotency-Key"] = ownKey
+	} else if !c.config.NoIdempotencyKeys {
+		r.header["Idempotency-Key"] = randomID()
 	}
-	if ownKey != "" || c.config.NoIdempotencyKeys || time.Since(orZero(c.keyRefused.Load())) < keylessFor {
-		return c.sendToKey(ctx, key, r)
-	}
-	r.header["Idempotency-Key"] = randomID()
-	answer, err := c.sendToKey(ctx, key, r)
-	if err != nil || !answer.refusesKey() || answer.inDoubt {
-		return answer, err
-	}
-	delete(r.header, "Idempotency-Key")
-	answer, err = c.sendToKey(ctx, key, r)
-	if now := time.Now(); err != nil || !answer.refusesKey() { // a table that takes no conditions has the same words
-		c.keyRefused.Store(&now)
-	}
-	return answer, err
+	return c.sendToKey(ctx, key, r)
 }
 
 // write gives a write a key, which makes its tries one. That needs a majority of the replicas, so one with a W gets none.

@@ -62,7 +62,7 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 	if o.Reverse {
 		r.query.Set("reverse", "true")
 	}
-	if o.Consistency != "" && o.Consistency != Strong { // nodes before 0.4.0 refuse the parameter
+	if o.Consistency != "" {
 		r.query.Set("consistency", string(o.Consistency))
 	}
 	if o.Limit != 0 {

@@ -34,9 +34,6 @@ func (c *cluster) urlsFor(r *request) []string {
 	region, urls := c.regions.ofTable[r.table], make([]string, 0, len(r.nodes)+len(c.config.URLs)+len(c.members))
 	for _, list := range [][]string{r.nodes, c.config.URLs, c.members} {
 		for _, node := range list {
-			if r.tooOld[node] {
-				continue
-			}
 			if region == "" || c.regions.ofURL[node] == region {
 				urls = append(urls, node)
 			} else if c.regions.ofURL[node] == "" && !time.Now().Before(c.regions.askDue[node]) {

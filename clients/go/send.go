@@ -27,14 +27,13 @@ type request struct {
 	body          []byte
 	header        map[string]string
 	traceparent   string
-	nodes         []string        // URLs that are tried first
-	wait          time.Duration   // the answer may come so much later
-	tooOld        map[string]bool // URLs whose nodes lack the route
-	timeout       time.Duration   // at most; 0: the client's
-	preparesWrite bool            // if it fails, that write has not been sent
-	repeatable    bool            // it does no harm twice in a row, even without a key
-	agreed        bool            // it is an update, or has a condition
-	ofFeed        bool            // it only reads, and nodes before 0.4.0 lack its route
+	nodes         []string      // URLs that are tried first
+	wait          time.Duration // the answer may come so much later
+	timeout       time.Duration // at most; 0: the client's
+	preparesWrite bool          // if it fails, that write has not been sent
+	repeatable    bool          // it does no harm twice in a row, even without a key
+	agreed        bool          // it is an update, or has a condition
+	ofFeed        bool          // it only reads, although its method is POST
 	mayStamp      bool
 }
 

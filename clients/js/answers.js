@@ -11,7 +11,7 @@
 /** A success has one of these members, by the last part of its path.
  * @type {Record<string, string[]>} */
 const MEMBERS = { item: ["version", "context", "siblings"], batch: ["results"], items: ["items"], changes: ["changes"], ring: ["nodes"], admin: ["state"] };
-const EXCUSES = ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT", "RF-ROUTE-NOT-FOUND"];
+const EXCUSES = ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT"];
 
 /** @param {string} text */
 function objectOf(text) {
@@ -38,7 +38,7 @@ export function answerOf({ method, path, waitMs }, status, headers, content) {
   return { status, headers, body: page, failed: true };
 }
 
-/** How much a failure explains: a gateway's page least, and then a node that is out of service or too old.
+/** How much a failure explains: a gateway's page least, and then a node that is out of service.
  * @param {Answer} answer */
 export const rankOf = ({ body, failed }) => (failed && !body.code ? 0 : EXCUSES.includes(body.code ?? "") ? 1 : 2);
 
@@ -54,7 +54,3 @@ export const leavesDoubt = ({ body }) => [body, ...(body.results ?? []).map((one
  * @param {boolean} isRemembered it is an update or has a condition, and has an idempotency key */
 export const settles = ({ body: { code = "", write_outcome: outcome } }, isRemembered) => code === "RF-STAMP-PASSED" || outcome === "applied" ||
   (isRemembered && ["RF-PRECONDITION-FAILED", "RF-UPDATE-REFUSED", "RF-ITEM-NOT-FOUND", "RF-VALUE-REFUSED"].includes(code));
-
-/** Until all members are newer than 0.3.0, updates and conditions take no idempotency key.
- * @param {Answer} answer */
-export const refusesKey = ({ body }) => body.code === "RF-BAD-REQUEST" && /Idempotency-Key/.test(body.detail ?? "");

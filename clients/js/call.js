@@ -23,7 +23,7 @@ const DOUBT_MS = 300000; // after which nodes may have forgotten an idempotency 
  * @property {number} [waitMs] the answer may come so much later
  * @property {boolean} [isRepeatable] it does no harm twice in a row, even without a key
  * @property {boolean} [isAgreed] it is an update, or has a condition
- * @property {boolean} [isOfFeed] it only reads, and nodes before 0.4.0 lack its route
+ * @property {boolean} [isOfFeed] it only reads, although its method is POST
  * @property {boolean} [preparesWrite] if it fails, that write has not been sent */
 /** @typedef {object} Try
  * @property {string} url
@@ -59,9 +59,6 @@ export class Call {
   /** At most two, the older one first.
    * @type {Try[]} */
   #open = [];
-  /** URLs whose nodes lack the route.
-   * @type {string[]} */
-  #tooOld = [];
   #triesLeft;
   #failures = 0;
   #retryDue = 0; // 0: no try is to be replaced
@@ -118,10 +115,6 @@ export class Call {
     return this.#result(this.#best);
   }
 
-  #urls() {
-    return this.#means.urls().filter((url) => !this.#tooOld.includes(url));
-  }
-
   #ended() {
     return this.#open.find((one) => one.answer ?? one.error);
   }
@@ -139,7 +132,7 @@ export class Call {
 
   /** Starts a try if one is due, and returns when to look again. */
   #advance() {
-    const urls = this.#urls(), now = performance.now();
+    const urls = this.#means.urls(), now = performance.now();
     const mayRepeat = (this.#isSafe || this.#request.isRepeatable) && !(this.#isWrite && this.#began.age > DOUBT_MS);
     const mayTry = this.#triesLeft > 0 && (mayRepeat || !this.#mayBeApplied());
     const first = this.#open.at(0), next = this.#nodes.choose(urls, first?.url);
@@ -174,7 +167,7 @@ export class Call {
   /** @param {string} url */
   #check(url) {
     const patienceMs = this.#request.waitMs ? POLL_PATIENCE_MS : PROMPT_MS;
-    if (this.#means.hedging) void this.#nodes.check(url, this.#nodes.choose(this.#urls(), url), this.#means.probe, patienceMs);
+    if (this.#means.hedging) void this.#nodes.check(url, this.#nodes.choose(this.#means.urls(), url), this.#means.probe, patienceMs);
   }
 
   /** Returns when the try will be late.
@@ -214,14 +207,8 @@ export class Call {
    * @param {number} tookMs */
   #isFinal(answer, tookMs) {
     const { waitMs } = this.#request;
-    if (this.#isTooOld(answer)) return false;
     if (answer.status === 304 && waitMs) return this.#triesLeft === 0 || tookMs >= waitMs / 2; // else the node stops, and so it does not wait
     return answer.failed ? !answer.body.retryable : !isFailedBatch(answer);
-  }
-
-  /** @param {Answer} [answer] */
-  #isTooOld(answer) {
-    return this.#request.isOfFeed && answer?.body.code === "RF-ROUTE-NOT-FOUND";
   }
 
   /** @param {Try} winner
@@ -241,17 +228,12 @@ export class Call {
     if (error && (isSent || !this.#inDoubt)) this.#why = error;
     this.#inDoubt ||= answer ? leavesDoubt(answer) : isSent;
     if (answer && answer.status !== 304 && !this.#isRefused && (!this.#best || rankOf(answer) >= rankOf(this.#best))) this.#best = answer;
-    if (this.#isTooOld(answer)) { // the node is well, and this costs no try
-      this.#tooOld.push(url);
-      if (!this.#isRefused) this.#triesLeft++;
-      return;
-    }
     let restMs = Math.random() * 100 * 2 ** Math.min(this.#failures++, 7);
     if (answer?.status === 429) {
       restMs += Math.min(1000 * (parseInt(answer.headers["retry-after"] ?? "", 10) || 0), this.#means.timeout);
     } else {
       this.#nodes.avoid(url);
-      const areAllAvoided = this.#nodes.at(this.#nodes.choose(this.#urls())).isAvoided;
+      const areAllAvoided = this.#nodes.at(this.#nodes.choose(this.#means.urls())).isAvoided;
       if (!areAllAvoided && this.#failures === 1) restMs = 0;
       const { code } = answer?.body.results?.[0].body ?? answer?.body ?? {};
       if (areAllAvoided && code === "RF-OVERLOADED" && this.#triesLeft > 0 && !this.#nodes.retries.take()) this.#triesLeft = 0;

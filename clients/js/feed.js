@@ -19,7 +19,7 @@ const OUTAGE_MS = 1000; // at most, between the calls during an outage
 function pageOf({ status, body, failed }) {
   if (!failed) return /** @type {Page} */ (body);
   if (body.code === "RF-INVALID-VALUE" && body.detail?.includes("cursor")) throw new TypeError("the cursor is not the text of one that changes() has given");
-  throw new RingfortError(status, body.code === "RF-ROUTE-NOT-FOUND" ? { ...body, detail: "changes() needs a node of release 0.4.0 or later" } : body);
+  throw new RingfortError(status, body);
 }
 
 /** @param {Cluster} cluster
@@ -36,8 +36,8 @@ export async function* readFeed({ send, isClosed, warn, itemOf }, { table, prefi
       [page, node, inOutage] = [pageOf(answer), answer.url, false];
     } catch (error) {
       if (!(error instanceof RingfortError) || isClosed()) throw error;
-      // Until a node has answered, the URLs may be wrong. During an upgrade, the only nodes with the route may be down.
-      const isOutage = node ? passes(error) || error.code === "RF-ROUTE-NOT-FOUND" : passes(error) && error.code;
+      // Until a node has answered, the URLs may be wrong.
+      const isOutage = passes(error) && (node || error.code);
       if (!isOutage || !(follow || error.status === 429)) throw error;
       if (!inOutage) warn(`the feed of ${table} waits: ${error.message}`);
       inOutage = true;

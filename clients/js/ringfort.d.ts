@@ -154,7 +154,7 @@ export class Conflict extends RingfortError {}
 
 /** An update does not fit the item's present value: a test has failed, or a number would pass its bound. */
 export class Refused extends RingfortError {
-  /** Older nodes and custom plugins give none. */
+  /** Custom plugins may give none. */
   readonly reason?: "bound" | "test" | "missing" | "data";
 }
 

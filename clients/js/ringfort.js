@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import https from "node:https";
 import { setImmediate as nextPass } from "node:timers/promises";
-import { answerOf, rankOf, refusesKey } from "./answers.js";
+import { answerOf, rankOf } from "./answers.js";
 import { Call } from "./call.js";
 import { Moment } from "./clock.js";
 import { Conflict, RingfortError, SiblingsError, errorOf, printable } from "./errors.js";
@@ -22,7 +22,6 @@ const PAGE_MAX = 1000; // items
 const WAIT_S = 30; // for one request of `watch`
 const PROBE_TIMEOUT_MS = 1000;
 const PROBE_PREFIX_BYTES = 500;
-const KEYLESS_MS = 60000; // for which updates and conditions get no idempotency key, after a node has refused one
 const RING_MS = 60000; // after which the ring is read again: it says which nodes are alive
 const ONE_REGION_MS = 600000; // the same for a client that does not route, in a cluster of one region
 const CONNECT_MS = 3000; // without any new connection to a node, after which those that are being opened are given up
@@ -176,8 +175,7 @@ function listingOf(method, options) {
   const most = limit ?? Infinity;
   if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
   const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : wellFormed(key)) : undefined);
-  const weaker = consistency === "strong" ? undefined : consistency; // nodes before 0.4.0 refuse the parameter
-  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values, consistency: weaker };
+  const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values, consistency };
   return { table, limit: most, params, signal, needsOrder: [start, end, params.reverse].some(isGiven) };
 }
 
@@ -218,7 +216,6 @@ export class Client {
   #firstRings = new Map(); // table -> the read of its ring, until one has been answered
   #nodes = new Nodes();
   #regions = new Regions(async (url) => (await this.#inBackground(url, "/api/v1/ring"))?.body.region);
-  #keylessUntil = 0;
   #traceparent;
 
   constructor(urls, options) {
@@ -422,18 +419,10 @@ export class Client {
     return answer;
   }
 
-  /** Sends an update or a conditional write, with an idempotency key if the cluster takes one for these. */
+  /** Sends an update or a conditional write. */
   async #agreed(table, key, request, ownKey) {
-    const idempotency = idempotencyOf(this.idempotencyKeys && performance.now() >= this.#keylessUntil, ownKey, [request.json ?? {}]);
-    const send = (more) => this.#ofKey(table, key, { ...request, isAgreed: true, headers: { ...request.headers, ...more } });
-    const answer = await send(idempotency);
-    if (!refusesKey(answer) || answer.inDoubt || isGiven(ownKey) || !("Idempotency-Key" in idempotency)) return answer;
-    let again;
-    try {
-      return (again = await send({}));
-    } finally {
-      if (!again || !refusesKey(again)) this.#keylessUntil = performance.now() + KEYLESS_MS; // a table that takes no conditions has the same words
-    }
+    const headers = { ...request.headers, ...idempotencyOf(this.idempotencyKeys, ownKey, [request.json ?? {}]) };
+    return this.#ofKey(table, key, { ...request, isAgreed: true, headers });
   }
 
   /** `limits` may have a `signal`, and a `timeout` for each try. */

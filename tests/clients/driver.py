@@ -64,7 +64,7 @@ with ringfort.Client(**json.loads(sys.argv[1])) as client:
         try:
             show({"result": CALLS[call.pop("call")](client, **call)})
         except ringfort.Error as error:
-            code = "deadline" if type(error).__name__ == "DeadlineExceeded" else error.code  # earlier releases lack the class
+            code = "deadline" if isinstance(error, ringfort.DeadlineExceeded) else error.code
             show({"error": code, "outcome": error.write_outcome or "", "text": str(error)})
         except ValueError as error:
             show({"error": "usage", "outcome": "", "text": str(error)})

@@ -1,5 +1,5 @@
 """`./dev soak clients`: the clients and the command line of the last release work with these nodes, and these work with its nodes,
-except that `changes` asks for a newer node than 0.3.0, and `incr` is refused by nodes before 0.5.0.
+except that `incr` is refused by nodes before 0.5.0.
 RINGFORT_OLD_BIN is build/release/bin within the sources of that release."""
 import json
 import os
@@ -15,16 +15,11 @@ from harness.proxy import Proxy
 from harness.transfer import environment, lines, values_in
 
 OLD = pathlib.Path(os.environ["RINGFORT_OLD_BIN"]).resolve()
-NEEDS_NEWER = "needs a node of release 0.4.0"
-
-
-def serves_feed(cluster):
-    return release_of(cluster.programs) != "0.3.0"
 
 
 def serves_incr(sources, cluster):
     """The present clients send `return=number`."""
-    return sources != ROOT or release_of(cluster.programs) not in ("0.3.0", "0.4.0")
+    return sources != ROOT or release_of(cluster.programs) != "0.4.0"
 
 
 class DriverOf(Driver):
@@ -56,14 +51,11 @@ def check_items(store, node, key, has_incr):
     assert store("get", key=key) == "8" and store("delete", key=key) is None and node.value(key, consistency="strong") is None
 
 
-def check_library(store, key, has_feed):
+def check_library(store, key):
     assert store("batch", key=key, value="a") == ["", "RF-ITEM-NOT-FOUND"] and store("append", key=key, value="b") == "ab"
     assert store("items", prefix=key) == [key] and store("watch", key=key, timeout=2) == ["ab"]
     store.begin("changes", prefix=key, once=True)
-    if has_feed:
-        assert key in [line.get("key") for line in iter(store.take, {"result": None})]
-    else:
-        assert NEEDS_NEWER in store.take()["text"]
+    assert key in [line.get("key") for line in iter(store.take, {"result": None})]
     assert "fence" in store.ask("lock", key=f"lock-{key}", ttl=60) and "result" in store.ask()
     assert store("delete_prefix", prefix=key) == 1
     assert store("create_table", name=key, settings={}) and store("drop_table", name=key)
@@ -77,7 +69,7 @@ def check_commands(programs, cluster):
     assert values_in(run("export", "--prefix", "moved")) == {"moved": "1"} and run("ls", "--prefix", "moved") == "moved\n"
     assert run("watch", "moved", "--limit", "1") == "put\tmoved\t1\n"
     feed = subprocess.run([programs / "ringfort", "changes", "--once"], env=environment(cluster), text=True, capture_output=True, timeout=120, check=False)
-    assert (feed.returncode == 0 and '"moved"' in feed.stdout) if serves_feed(cluster) else (feed.returncode == 1 and NEEDS_NEWER in feed.stderr), feed
+    assert feed.returncode == 0 and '"moved"' in feed.stdout, feed
     assert "n4" in run("status") and "default" in run("table", "ls")
     run("backup", "create", "--to", cluster.dir / "backup")
 
@@ -104,7 +96,7 @@ def check(sources, programs, cluster):
         with client(name) as store:
             check_items(store, node, f"of-{name}", has_incr)
             if name != "cli":
-                check_library(store, f"of-{name}", has_feed=serves_feed(cluster))
+                check_library(store, f"of-{name}")
         if not has_incr:
             print(f"{name}: an increment is refused and changes nothing, and all other calls work", flush=True)
             continue

@@ -30,7 +30,7 @@ def is_probe(target):
 
 
 def refusing_keys(rule):
-    """The rule behind a node of 0.3.0, which takes no idempotency key for an update or with a condition."""
+    """The rule behind a node that refuses the idempotency key of an update or a condition, as one of 0.4.0 does beside an older member."""
     def refuse(request):
         if "idempotency-key" in request.headers and (request.method == "PATCH" or {"if-match", "if-none-match"} & set(request.headers)):
             return problem(400, "RF-BAD-REQUEST", detail="this write takes no Idempotency-Key", retryable=False, write_outcome="not_applied")

@@ -100,7 +100,7 @@ class Scenario(NamedTuple):
     ends: object  # the result, or a tuple of the error's code and outcome
     stored: object
     stamped: str = ""  # for each try, s if it has the stamp
-    is_old: bool = False  # the server refuses keys for updates and conditions. That refusal is not among the tries
+    has_keys: bool = True  # False: the client is configured to send no idempotency keys
 
     @property
     def table(self):
@@ -112,7 +112,7 @@ class Scenario(NamedTuple):
         return 8 if "delayed" in self.tries else 60
 
     def __str__(self):
-        return f"{'old ' if self.is_old else ''}{self.call}: {self.tries}"
+        return f"{'' if self.has_keys else 'without keys, '}{self.call}: {self.tries}"
 
 
 CALLS = {
@@ -162,6 +162,7 @@ SCENARIOS = [Scenario(*row) for row in [  # the item holds 5 at first
     ("incr", "json_gateway timed_out passed", 6, "6"),
     ("incr", "replaced passed", 6, "other"),
     ("incr", "unanswered dropped dropped", UNKNOWN, "6"),
+    ("incr", "keyless", ("RF-BAD-REQUEST", "not_applied"), "5"),
     ("incr", "unanswered keyless", ("RF-BAD-REQUEST", "unknown"), "6"),
     ("incr", "unanswered forgotten", ("RF-ANSWER-FORGOTTEN", "applied"), "6"),
     ("incr", "json_page", UNKNOWN, "5"),
@@ -170,7 +171,7 @@ SCENARIOS = [Scenario(*row) for row in [  # the item holds 5 at first
     ("touch", "json_missing", UNKNOWN, "5"),
     ("update", "passed unanswered passed", "51", "51"),
     ("update", "passed late overtaken passed passed", "other1", "other1"),
-]] + [Scenario(*row, is_old=True) for row in [
+]] + [Scenario(*row, has_keys=False) for row in [
     ("put if", "busy limited passed", "1", "1"),
     ("put if", "unanswered", UNKNOWN, "1"),
     ("put if", "overtaken", ("RF-PRECONDITION-FAILED", "not_applied"), "other"),
@@ -214,17 +215,17 @@ def play(site, scenario, ask, prepare=None):
     if prepare:
         prepare(key)
     site.requests.clear()
-    site.rule = refusing_keys(rule) if scenario.is_old else rule
+    site.rule = rule
     try:
         line = ask(**{member: version if value is None else value for member, value in CALLS[scenario.call].items()}, key=key)
     finally:
         faults.over.set()
     faults.deliver()
     assert ((line["error"], line["outcome"]) if "error" in line else line["result"]) == scenario.ends, line
-    assert len(tries) == len(script) and len(site.requests) == len(script) + scenario.is_old, "a refusal of keys is remembered"
+    assert len(tries) == len(site.requests) == len(script)
     assert node.value(key, table=table, consistency="strong") == (scenario.stored and scenario.stored.encode())
     writes = [request for request in tries if request.method != "GET"]
     keys, stamps = ([request.headers.get(header) for request in writes] for header in ("idempotency-key", "ringfort-stamp"))
-    assert all(bool(one) == (not scenario.is_old and scenario.call != "put w=1") for one in keys)
-    assert scenario.is_old or len(set(keys)) == len({request.headers.get("if-match") for request in writes}), "one key for each write"
+    assert all(bool(one) == (scenario.has_keys and scenario.call != "put w=1") for one in keys)
+    assert not scenario.has_keys or len(set(keys)) == len({request.headers.get("if-match") for request in writes}), "one key for each write"
     assert len(set(stamps) - {None}) <= 1 and (not prepare or scenario.stamped in ("", "".join("s" if stamp else "-" for stamp in stamps)))

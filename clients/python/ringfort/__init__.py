@@ -5,7 +5,6 @@ from ._lock import Lock
 from ._messages import Conflict, DeadlineExceeded, Error, Item, Locked, LockLost, Page, Refused, SiblingsError
 from ._messages import Key as Key
 from ._messages import Value as Value
-from ._messages import _Siblings as _Siblings  # pickles of earlier releases name it
 from ._methods import Duration as Duration
 from ._methods import Modify as Modify
 from ._methods import Patch as Patch
@@ -14,4 +13,4 @@ from ._sync import Client
 __all__ = ["Client", "AsyncClient", "Item", "Page", "Change", "Lock", "Error", "Conflict", "Refused", "Locked", "LockLost", "SiblingsError",
            "DeadlineExceeded"]
 for _public in (Client, AsyncClient, Item, Error, Conflict, Refused, Locked, LockLost, SiblingsError, DeadlineExceeded):
-    _public.__module__ = __name__  # for tracebacks, and pickles that earlier releases can read
+    _public.__module__ = __name__  # for tracebacks and pickles

@@ -54,7 +54,6 @@ class Call:
     _retry_due = 0.0  # infinite while no try has to be replaced
     _n_failures, _rank = 0, PAGE
     _in_doubt = _has_hedged = _is_owed_token = _is_large = False
-    _too_old: tuple[str, ...] = ()  # URLs whose nodes lack the route
     _best: Response | None = None
     _error: TransportError | None = None
 
@@ -105,11 +104,11 @@ class Call:
     def _may_go_on(self) -> bool:
         if self._in_doubt and self._request.is_write and (self._request.once or self._began.age() > REPEAT_S):
             return False
-        return self._left > 0 and not (self._too_old and set(self._too_old).issuperset(self._client._routes.urls_for(self._request)))
+        return self._left > 0
 
     def _free_urls(self) -> list[str]:
         """Where another try may go now."""
-        urls = [url for url in self._client._routes.urls_for(self._request) if url not in self._too_old]
+        urls = self._client._routes.urls_for(self._request)
         if not self.open:
             return urls
         if any(one.is_sent for one in self.open) and (not self._request.may_overlap or self._began.age() > REPEAT_S):
@@ -242,10 +241,6 @@ class Call:
             return None
         is_of_node, took_s, response.url = judge(request, response), time.monotonic() - one.began, one.url
         code, is_final = response.body.get("code"), self._is_final(response, took_s)
-        if request.is_of_feed and code == "RF-ROUTE-NOT-FOUND":  # the node is well, and this costs no try
-            self._keep(response, EXCUSE)
-            self._too_old, self._left, self._retry_due = (*self._too_old, one.url), self._left + 1, 0
-            return None
         is_agreed = code in AGREED and request.needs_agreement and "Idempotency-Key" in request.headers
         speaks_for_all = response.status_code < 400 or not request.is_write or is_agreed or code == "RF-STAMP-PASSED"
         if is_final and is_of_node and (speaks_for_all or not any(other.is_sent for other in self.open)):

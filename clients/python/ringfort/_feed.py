@@ -72,15 +72,13 @@ class Feed:
         response = yield dataclasses.replace(request, nodes=[self._node] if self._node else [])
         if response.body.get("code") == "RF-INVALID-VALUE" and "cursor" in response.body["detail"]:
             raise ValueError("the cursor is not the text of one that changes() has given")
-        if response.body.get("code") == "RF-ROUTE-NOT-FOUND":
-            response.body["detail"] = "changes() needs a node of release 0.4.0 or later"
         page, self._node = _checked(response), response.url
         if page.get("stalled") and not self._follows:
             raise Error(503, {"code": "RF-QUORUM-UNAVAILABLE", "detail": page["warning"], "retryable": True})
         return page
 
     def _outlasts(self, error: Error) -> bool:
-        """Until a node has answered, the URLs may be wrong. During an upgrade, the only nodes with the route may be down."""
+        """Until a node has answered, the URLs may be wrong."""
         if self._is_closed() or isinstance(error, DeadlineExceeded) or not (self._follows or error.status == 429):
             return False
-        return (_passes(error) or error.code == "RF-ROUTE-NOT-FOUND") if self._node else (_passes(error) and bool(error.code))
+        return _passes(error) and bool(self._node or error.code)

@@ -60,7 +60,7 @@ class Refused(Error):
 
     @property
     def reason(self) -> str | None:
-        """One of "bound", "test", "missing" and "data". Older nodes and custom plugins give none."""
+        """One of "bound", "test", "missing" and "data". Custom plugins may give none."""
         return self.problem.get("reason")
 
 
@@ -136,7 +136,7 @@ class Request:
     is_repeatable: bool = False  # it does no harm twice, whatever its method
     goes_alone: bool = False  # but not twice at the same time
     is_long: bool = False  # a node that is well may take long for it
-    is_of_feed: bool = False  # it only reads, and nodes before 0.4.0 lack its route
+    is_of_feed: bool = False  # it only reads, although its method is POST
     deadline: float = math.inf  # by the monotonic clock, beside that of the call
     timeout: float = math.inf  # at most; default: the client's
 

@@ -32,7 +32,6 @@ PAGE_MAX = 1000  # items
 WAIT_S = 30  # for one request of `watch`
 TIMEOUT_MAX_S = 2e6  # sockets take no more
 GRACE_S = 2  # for the answer to the last request of a watch
-KEYLESS_S = 60  # for which updates and conditions get no key after a node has refused one
 UPDATE_PAUSE_S = (0.004, 0.25)  # the first and the last bound of the pause between the tries of `update`
 BATCH_SHORT = 16  # operations that take about as long as one
 DELETES_MAX = 250  # in one batch of `delete_prefix`
@@ -82,10 +81,6 @@ def _json(value: Any) -> bytes:
     return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode(errors="backslashreplace")
 
 
-def _refuses_key(response: Response) -> bool:
-    return response.body.get("code") == "RF-BAD-REQUEST" and "Idempotency-Key" in str(response.body.get("detail"))
-
-
 def _wait_s(deadline: float) -> float:
     """For the next request of a watch."""
     return max(0.001, min(WAIT_S, deadline - time.monotonic()))
@@ -104,9 +99,7 @@ class _Listing:
             raise ValueError("limit is a whole number of items, or None for all")
         keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
         self.table, self.left = table, limit
-        self.params: dict[str, Any] = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None)}
-        if consistency not in (None, "strong"):  # nodes before 0.4.0 refuse the parameter
-            self.params["consistency"] = consistency
+        self.params: dict[str, Any] = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None, consistency=consistency)}
         self.needs_order = start is not None or end is not None or reverse
         self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))  # lies in the group, if the listing has one
 
@@ -172,7 +165,6 @@ class _Methods:
         self._keyed, self._stamped, self._stamps = idempotency_keys, stamps, Stamps()
         self._traceparent = traceparent
         self._hedging, self._closed = hedging, False
-        self._keyless_until = 0.0
         from_environment = token is None and token_file is None and client_cert is None
         self._connect(tls_context(ca, client_cert, client_key, from_environment), self._timeout)
         self._headers = authorization(token, token_file, from_environment)
@@ -210,20 +202,11 @@ class _Methods:
         request.key = key
         return self._of_tables([table], request)
 
-    def _agree(self, table: str, key: Key, request: Request, keyed: dict[str, str], is_own_key: bool) -> Steps[Response]:
-        """Sends an update or a conditional write. Nodes refuse its key while a member runs 0.3.0 or earlier."""
-        tries_key = is_own_key or (keyed and time.monotonic() >= self._keyless_until)
-        if tries_key:
-            response = yield from self._of_key(table, key, dataclasses.replace(request, headers={**request.headers, **keyed}, goes_alone=False))
-            if is_own_key or not _refuses_key(response):
-                return response
-            self._keyless_until = time.monotonic() + KEYLESS_S
-            if response.in_doubt:
-                return response
-        response = yield from self._of_key(table, key, request)
-        if tries_key and _refuses_key(response):  # the key was not the reason: a table that merges writes refuses conditions in such words
-            self._keyless_until = 0
-        return response
+    def _agree(self, table: str, key: Key, request: Request, keyed: dict[str, str]) -> Steps[Response]:
+        """Sends an update or a conditional write. With an idempotency key, its tries may overlap."""
+        if keyed:
+            request = dataclasses.replace(request, headers={**request.headers, **keyed}, goes_alone=False)
+        return self._of_key(table, key, request)
 
     def _until(self, deadline: float, steps: Steps[Response]) -> Steps[Response]:
         """A watch ends quietly when its time is over, also if its node hangs."""
@@ -241,7 +224,7 @@ class _Methods:
         table, keyed = self._table_or_default(table), _idempotency(self._keyed, own_key, body)
         request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers=condition or keyed)
         if condition:
-            return _checked((yield from self._agree(table, key, request, keyed, own_key is not None)))
+            return _checked((yield from self._agree(table, key, request, keyed)))
         request.may_stamp = bool(keyed) and own_key is None
         response = yield from self._of_key(table, key, request)
         if may_fall_back(response.body, response.in_doubt):
@@ -287,7 +270,7 @@ class _Methods:
         table = self._table_or_default(table)
         request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition,
                           is_repeatable=not body and not condition, goes_alone=True)
-        response = yield from self._agree(table, key, request, _idempotency(self._keyed, own_key), own_key is not None)
+        response = yield from self._agree(table, key, request, _idempotency(self._keyed, own_key))
         _checked(response)
         return None if response.status_code == 204 else response.content
 

@@ -14,8 +14,9 @@ from harness.tables import make_table
 from harness.transfer import environment, run
 
 pytestmark = pytest.mark.slow
-# It has no batch, no update by a function, and no stamps.
-PLAYED = [one for one in SCENARIOS if one.call not in ("batch", "update") and "s-" not in one.stamped and "unstampable" not in one.tries]
+# It has no batch, no update by a function, no stamps, and no option to send no keys.
+PLAYED = [one for one in SCENARIOS
+          if one.has_keys and one.call not in ("batch", "update") and "s-" not in one.stamped and "unstampable" not in one.tries]
 BEFORE_TIMEOUT = "9s"  # a try has ten seconds, so only a second one beside it meets this deadline
 
 
@@ -60,7 +61,7 @@ def test_a_write_without_a_key_goes_to_one_node(shared, hanging):
 
 
 def test_a_refusal_waits_for_the_open_try(shared):
-    """The second node takes no key, while the first has counted. A try without the key would count again."""
+    """The second node takes no key, while the first has counted."""
     with Proxy(shared) as first, Proxy(shared) as second:
         first.rule = lambda request: until(lambda: second.requests, "the second try") and request.forward()
         second.rule = lambda request: until(lambda: first.requests, "the first try") and refusing_keys(Request.forward)(request)

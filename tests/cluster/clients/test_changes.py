@@ -17,7 +17,6 @@ pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
 NUMBERS = itertools.count()
 GRACE_S = 8  # the least that SHORT_TIMEOUT allows
 DOWN = problem(503, "RF-QUORUM-UNAVAILABLE", retryable=True)
-TOO_OLD = problem(404, "RF-ROUTE-NOT-FOUND")  # as a node of 0.3.0 answers
 
 
 @pytest.fixture(scope="module")
@@ -228,25 +227,6 @@ def test_only_a_gap_starts_a_listing(cluster):
 def has_old_log(node):
     generation = int(node.log().rpartition(" generation=")[2].split()[0])
     return any(int(path.stem[4:], 16) >> 32 < generation - 1 for path in (node.dir / "data/wal").glob("*.wal"))
-
-
-def test_a_node_without_the_route(four):
-    """That is an error at the start. Later it is an outage, as behind a load balancer during an upgrade."""
-    table = new_table(four)
-    with Readers(four, table, proxies=True) as readers:
-        readers.follow_rule(lambda _: lambda _: TOO_OLD)
-        readers.start()
-        readers.until(lambda reader: "needs a node of release 0.4.0" in reader.failure(), "it names the release")
-        readers.kill()
-        readers.follow_rule(lambda reader: lambda request: TOO_OLD if b"cursor" in request.body and "0.4.0" not in reader.said() else request.forward())
-        readers.start()
-        readers.have(put(four, table, {"k": b"1"}))
-        readers.kill()
-        readers.follow_rule(lambda _: lambda _: TOO_OLD)
-        for reader in readers:
-            reader.urls.append(four.nodes[0].url)
-        readers.start()
-        readers.have(put(four, table, {"k": b"2"}))
 
 
 def test_a_prefix_outside_the_role_gets_one_warning(four):

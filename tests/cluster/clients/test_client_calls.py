@@ -8,7 +8,7 @@ import time
 import pytest
 from harness.cluster import Cluster, until
 from harness.drivers import CLIENTS, Driver
-from harness.proxy import Proxy, Request, refusing_keys
+from harness.proxy import Proxy, Request
 from harness.tables import make_table
 from harness.transfer import lines, run
 
@@ -98,19 +98,19 @@ def test_a_lock_goes_round(four):
 
 @each_client
 @pytest.mark.parametrize("lost", ["answer", "request"])
-@pytest.mark.parametrize("server", ["new", "old"])
-def test_a_lock_settles_unknown_outcomes(four, name, lost, server):
+@pytest.mark.parametrize("has_keys", [True, False])
+def test_a_lock_settles_unknown_outcomes(four, name, lost, has_keys):
     """Every other write gets no answer: those that take the lock, renew it and release it."""
-    key, writes = f"unknown/{name}/{lost}/{server}", {"POST": itertools.count(), "DELETE": itertools.count()}
+    key, writes = f"unknown/{name}/{lost}/{has_keys}", {"POST": itertools.count(), "DELETE": itertools.count()}
 
     def rule(request):
         if request.method == "GET" or next(writes[request.method]) % 2:
             return request.forward()
         return request.forward() and None if lost == "answer" else None
-    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
-        proxy.rule = refusing_keys(rule) if server == "old" else rule
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], idempotency_keys=has_keys) as store:
+        proxy.rule = rule
         assert "fence" in store.ask("lock", key=key, ttl=12, wait=0)
-        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4 + (server == "old"), "it is renewed")
+        until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
         assert store.ask() == {"result": None} and four.nodes[0].value(key, consistency="strong") is None
 
 

@@ -107,17 +107,6 @@ def test_a_feed_leaves_its_node(four, doors, store, key, fault):
     until(lambda: {"key": key, "deleted": True} in store.lines, "the change comes")
 
 
-def test_a_feed_finds_the_only_node_with_its_route(four, doors, name, key):
-    """The proxies stand for nodes of 0.3.0. They cost no try, and still get the other calls."""
-    with Driver(name, four, {"RINGFORT_URL": doors.urls[0], "RINGFORT_URLS": ",".join(doors.urls)}, urls=None, tries=1, hedging=False) as store:
-        for old in doors.proxies[:3]:
-            old.rule = lambda request: problem(404, "RF-ROUTE-NOT-FOUND") if request.route == "changes" else request.forward()
-        store.begin("changes", prefix=key, once=True)
-        assert key in [line.get("key") for line in iter(store.take, {"result": None})]
-        assert store("get", key=key) == "5"
-        assert [request.route for request in doors.proxies[0].requests if request.route != "ring"] == ["changes", "item"]
-
-
 def test_every_call_has_a_deadline(doors, store, key):
     doors.follow(doors.hold)
     calls = {"get": {"key": key}, "put": {"key": key, "value": "1"}, "delete": {"key": key}, "incr": {"key": key, "by": 1}, "touch": {"key": key, "ttl": 9},

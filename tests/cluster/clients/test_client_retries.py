@@ -19,5 +19,6 @@ def test_scenario(site, name, scenario):
         for _ in range(3):  # a time for stamps, unless all answers are slow
             driver("get", key=key)
 
-    with Driver(name, site.cluster, urls=[site.url], table=scenario.table, tries=TRIES, timeout=scenario.timeout) as driver:
+    with Driver(name, site.cluster, urls=[site.url], table=scenario.table, tries=TRIES, timeout=scenario.timeout,
+                idempotency_keys=scenario.has_keys) as driver:
         play(site, scenario, driver.ask, prepare)
