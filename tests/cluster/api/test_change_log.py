@@ -134,13 +134,13 @@ def test_the_oldest_links_go_at_the_limit(configured):
     node = configured({**SMALL_LOG, "storage.change_log": "40MiB"}, nodes=1).nodes[0]
     start = read(node, "end")[1]
     fill(node, 36)
-    until(lambda: sum(link.stat().st_size for link in links(node)) >= 32 * MIB, "most segments are linked")
+    until(lambda: node.metric("ringfort_change_log_bytes") >= 32 * MIB, "most segments are linked")
     keys, middle, gap = read(node, start)
     assert (len(keys), gap) == (36, False) and not page(node, position=start).json()["at_end"]
     until(lambda: node.metric("ringfort_change_log_age_seconds") > 0, "the oldest link has an age")
     fill(node, 16)
     until(lambda: page(node, position=start).json()["gap"], "the first segment is gone")
-    assert 30 * MIB < node.metric("ringfort_change_log_bytes") <= 40 * MIB
+    until(lambda: 30 * MIB < node.metric("ringfort_change_log_bytes") <= 40 * MIB, "each new link has displaced an old one")
     node.kill()
     node.start()
     assert read(node, start)[2] and read(node, "")[2] and read(node, middle)[::2] == (["k0", "k1"] * 8, False)
