@@ -267,7 +267,7 @@ if(CMOCKA_FOUND AND CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT RF_FUZZ)
     add_executable(ringfortd-next src/server/main.c tests/cluster/compatibility/next_release.c)
     target_link_libraries(ringfortd-next PRIVATE rf_server)
     add_executable(ringfortd-featureless src/server/main.c tests/cluster/compatibility/featureless.c)
-    target_link_libraries(ringfortd-featureless PRIVATE rf_server -Wl,--wrap=rf_bundle_next)
+    target_link_libraries(ringfortd-featureless PRIVATE rf_server)
     add_dependencies(programs ringfortd-next ringfortd-featureless)
     # Only compiled: the programs for ./dev bench have to follow the interfaces that they use.
     add_library(bench_sources OBJECT bench/engine.c bench/engine_ringfort.c bench/guard.c bench/redis_load.c bench/start.c bench/tiers.c)

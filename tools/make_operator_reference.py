@@ -136,7 +136,7 @@ UNITS = {"SIZE": {"TiB": 1 << 40, "GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10
          "TIME": {"d": 86_400_000, "h": 3_600_000, "m": 60_000, "s": 1000, "ms": 1},
          "PERCENT": {"%": 100},
          "INT": {"": 1}}
-EFFECTS = {"RF_EFFECT_AT_START": "restart", "RF_EFFECT_LIVE": "reload", "RF_EFFECT_NONE": "has no effect"}
+EFFECTS = {"RF_EFFECT_AT_START": "restart", "RF_EFFECT_LIVE": "reload"}
 
 
 def read_rows(path: str, array: str, header: str) -> list[Row]:

@@ -4,6 +4,7 @@
 # kills take about half an hour.
 # tools/soak.sh sim [SEEDS] [FIRST] does so with simulated clusters. RINGFORT_BIN selects the build.
 # tools/soak.sh upgrade [NODES [SEED]] upgrades a cluster of the last release under load, and racks [NODES] does so rack by rack.
+# tools/soak.sh releases [COMMIT...] kills a cluster of each release under load, and upgrades it with all nodes stopped.
 # tools/soak.sh fleet [NODES] [--until PHASE] takes the largest cluster that the machine holds through its daily troubles.
 # tools/soak.sh clients runs the clients and the command line of the last release against these nodes, and the reverse.
 # tools/soak.sh careless [SEQUENCES [FIRST [AT_ONCE]]] lets a careless operator restore, wipe, join and upgrade nodes.
@@ -20,8 +21,8 @@ upgrade | racks | careless | clients)
     if [ "$1" = racks ]; then script=soak_racks.py default=9; fi
     RINGFORT_OLD_BIN=${RINGFORT_OLD_BIN:-$(tools/build_release.sh "${RINGFORT_OLD:-c3cc3f2f}")}
     export RINGFORT_OLD_BIN ;;
-fleet | sim | timing) ;;
-*) echo "usage: ./dev soak kill|freeze|plugins|grow|fleet|changes|upgrade|racks|careless|clients|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;
+fleet | releases | sim | timing) ;;
+*) echo "usage: ./dev soak kill|freeze|plugins|grow|fleet|changes|upgrade|racks|releases|careless|clients|sim|timing [ROUNDS, NODES, MINUTES of changes, SEQUENCES or SEEDS]" >&2; exit 64 ;;
 esac
 export PYTHONPATH=$PWD/tests RINGFORT_BIN="${RINGFORT_BIN:-$PWD/build/release/bin}"
 if [ "$1" = timing ]; then
@@ -33,7 +34,7 @@ if [ "$1" = timing ]; then
     exit $rc
 fi
 if [ "$1" = clients ]; then exec /usr/bin/python3 tests/fault/soak_clients.py; fi
-if [ "$1" = fleet ]; then exec /usr/bin/python3 tests/fault/soak_fleet.py "${@:2}"; fi
+if [ "$1" = fleet ] || [ "$1" = releases ]; then exec /usr/bin/python3 "tests/fault/soak_$1.py" "${@:2}"; fi
 if [ "$1" = sim ]; then exec /usr/bin/python3 tools/soak_sim.py "${2:-1000}" "${@:3}"; fi
 if [ -n "${script:-}" ]; then exec /usr/bin/python3 "tests/fault/$script" "${2:-$default}" "${@:3}"; fi
 exec /usr/bin/python3 tests/fault/soak.py "$1" "${2:-1000}"

@@ -23,7 +23,7 @@ struct unit {
     int64_t     factor;
 };
 
-/* The units in which values are printed. Release 0.1 reads no others. */
+/* The units in which values are printed. */
 static const struct unit size_units[] = {{"TiB", INT64_C(1) << 40},
                                          {"GiB", INT64_C(1) << 30},
                                          {"MiB", 1 << 20},
@@ -152,27 +152,6 @@ static bool means_nothing(const struct rf_setting *row, const char *text)
 {
     return row->type != RF_SET_CHOICE && row->choices != NULL && text[0] != '0' &&
            (strcasecmp(text, "none") == 0 || means_word(text, rf_slice_str("off")));
-}
-
-bool rf_setting_is_new_form(const struct rf_setting *row, const char *text)
-{
-    int64_t     number = 0;
-    const char *rest = NULL;
-    if (row->type == RF_SET_BOOL || row->type == RF_SET_CHOICE || means_nothing(row, text)) {
-        return find_choice(row->type == RF_SET_BOOL ? "true|false" : row->choices, text, true) < 0;
-    }
-    if (row->type != RF_SET_SIZE && row->type != RF_SET_TIME && row->type != RF_SET_RATE) {
-        return false;
-    }
-    if (!parse_digits(text, &number, &rest)) {
-        return true;
-    }
-    rest += strspn(rest, " ");
-    const struct unit *unit = units_of(row->type);
-    while (unit->name != NULL && strcmp(rest, unit->name) != 0) {
-        unit++;
-    }
-    return unit->name == NULL && *rest != 0;
 }
 
 /* Is the text host:port, with a port of 1 to 65535? The host may be a name, an IPv4 address, or [IPv6]. */
@@ -524,18 +503,10 @@ static void take_leaf(struct checker *checker, const struct rf_setting *row,
                       row->path, why);
         return;
     }
-    if (rf_setting_is_new_form(row, entry->text)) {
-        rf_problems_new_form(checker->problems, entry->line);
-    }
     if (row->type == RF_SET_PATH && entry->text[0] == '$' && entry->text[1] != '{') {
         rf_warning_at(checker->problems, checker->document, entry->line, entry->column,
                       "%s: $ is a part of the name here. A variable needs braces: ${NAME}",
                       row->path);
-    }
-    if (row->effect == RF_EFFECT_NONE &&
-        !(row->type == RF_SET_BOOL && means_word(entry->text, rf_slice_str("false")))) {
-        rf_warning_at(checker->problems, checker->document, entry->key_line, entry->key_column,
-                      "%s has no effect: %s", row->path, row->doc);
     }
 }
 

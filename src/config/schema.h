@@ -29,7 +29,6 @@ enum rf_setting_type {
 enum rf_setting_effect {
     RF_EFFECT_AT_START,
     RF_EFFECT_LIVE, /* with a reload */
-    RF_EFFECT_NONE, /* never: it is accepted for the sake of older files, with `doc` as a warning */
 };
 
 #define RF_ADDRESS_MAX 95u
@@ -78,9 +77,6 @@ void rf_schema_diff(const struct rf_setting *rows, uint32_t n_rows, const void *
 RF_CHECKED struct rf_result rf_setting_parse(const struct rf_setting *row, const char *text,
                                              const char *base_dir, void *ret_struct,
                                              char ret_why[160]);
-
-/* Would release 0.1 refuse this text, which rf_setting_parse accepts? For the types that table files have. */
-bool rf_setting_is_new_form(const struct rf_setting *row, const char *text);
 
 /* Writes a value of the type SIZE, TIME, RATE, PERCENT or CHOICE as a file would have it, with the largest unit that fits.
  * False: the setting is unset. */

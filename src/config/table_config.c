@@ -18,7 +18,6 @@
 #define GIB (INT64_C(1) << 30)
 #define START RF_EFFECT_AT_START
 #define LIVE RF_EFFECT_LIVE
-#define NO_EFFECT RF_EFFECT_NONE
 
 /* path, type, offset, min, max, default, choices, effect, doc */
 const struct rf_setting rf_table_settings[] = {
@@ -34,8 +33,6 @@ const struct rf_setting rf_table_settings[] = {
      "the copies in each region, such as {main: 3, us: 3}, in place of n and its quorums; at most 9 in all"},
     {"replication.quorum", RF_SET_NAME, AT(quorum), 1, 63, "", NULL, START,
      "with regions, of which copies a request needs a majority: local (those of its own region), the name of a region, or global (all)"},
-    {"replication.sloppy", RF_SET_BOOL, AT(sloppy), 0, 0, "false", NULL, NO_EFFECT,
-     "hints never count as acknowledgements; a write with w=1 needs only one live replica"},
     {"replication.weak", RF_SET_BOOL, AT(weak), 0, 0, "false", NULL, START,
      "allow R + W <= N: strong reads may then miss writes"},
     {"read_repair", RF_SET_CHOICE, AT(read_repair), 0, 0, "confirm", "confirm|background", START,
@@ -91,8 +88,7 @@ const struct rf_setting rf_table_settings[] = {
 const uint32_t rf_n_table_settings = sizeof(rf_table_settings) / sizeof(rf_table_settings[0]);
 
 /* Quorums that the file does not name are 2 wherever that is valid, as they always were. Elsewhere they are a majority. */
-static void fit_quorums(struct rf_table_config *config, const struct rf_document *document,
-                        struct rf_problems *problems)
+static void fit_quorums(struct rf_table_config *config, const struct rf_document *document)
 {
     const struct rf_tree *n = rf_tree_find(document, "replication.n");
     if (n == NULL || config->n == 0 ||
@@ -102,11 +98,9 @@ static void fit_quorums(struct rf_table_config *config, const struct rf_document
     }
     if (rf_tree_find(document, "replication.write_quorum") == NULL) {
         config->write_quorum = config->n / 2 + 1;
-        rf_problems_new_form(problems, n->line);
     }
     if (rf_tree_find(document, "replication.read_quorum") == NULL) {
         config->read_quorum = config->n / 2 + 1;
-        rf_problems_new_form(problems, n->line);
     }
 }
 
@@ -152,12 +146,24 @@ static void check_together(const struct rf_table_config *config, const struct rf
     }
 }
 
+/* Definitions in maps, backups and table files may have a setting that never had an effect. Takes it out, and returns whether it was there. */
+static bool drop_sloppy(struct rf_document *document, struct rf_problems *problems)
+{
+    struct rf_tree *section = (struct rf_tree *)(uintptr_t)rf_tree_find(document, "replication");
+    const struct rf_tree *sloppy = rf_tree_find(document, "replication.sloppy");
+    if (sloppy != NULL) {
+        rf_warning_at(problems, document, sloppy->key_line, sloppy->key_column, RF_SLOPPY_IS_GONE);
+        rf_tree_remove(section, (uint32_t)(sloppy - section->children));
+    }
+    return sloppy != NULL;
+}
+
 /* @param before number of problems before the document was parsed */
 static struct rf_result take_document(struct rf_document     *ret_document,
                                       struct rf_table_config *ret_config,
                                       struct rf_problems *problems, uint32_t before)
 {
-    struct rf_table_config config = {0};
+    struct rf_table_config config = {.names_sloppy = drop_sloppy(ret_document, problems)};
     (void)rf_schema_apply(rf_table_settings, rf_n_table_settings, ret_document, &ret_document->root,
                           &config, problems)
         .rc;
@@ -165,7 +171,7 @@ static struct rf_result take_document(struct rf_document     *ret_document,
     rf_storage_config_check(&config, ret_document, problems);
     rf_restoring_take(config.restoring_tree, ret_document, &config.restoring, problems);
     if (ret_document->whole && ret_document->root.kind == RF_TREE_MAP) {
-        fit_quorums(&config, ret_document, problems);
+        fit_quorums(&config, ret_document);
         rf_regions_config_take(&config, ret_document, problems);
         take_groups(&config, ret_document, problems);
         check_together(&config, ret_document, problems);

@@ -23,13 +23,16 @@ struct rf_hook_config {
     int64_t               timeout_ms;
 };
 
+#define RF_SLOPPY_IS_GONE                                                                          \
+    "replication.sloppy was removed, because it had no effect: delete it. A write with w=1 needs only one live replica"
+
 struct rf_table_config {
     int64_t                 version;
     char                    table[64];
     int64_t                 n, write_quorum, read_quorum;
-    bool                    sloppy;
-    bool                    weak;        /* allows read_quorum + write_quorum <= n */
-    int64_t                 read_repair; /* 0 confirm, 1 background */
+    bool                    names_sloppy; /* the text has the removed setting replication.sloppy */
+    bool                    weak;         /* allows read_quorum + write_quorum <= n */
+    int64_t                 read_repair;  /* 0 confirm, 1 background */
     struct rf_policy_config placement, conflict, compaction, storage;
     int64_t durability;  /* 0: storage.durability of the node, else 1 + enum rf_durability */
     int64_t interval_ms; /* from `durability: {interval: TIME}`; 0: `durability` has the mode */

@@ -159,11 +159,6 @@ void rf_problem_at(struct rf_problems *problems, const struct rf_document *docum
     append_at(problems, false, document, line, column, text);
 }
 
-void rf_problems_new_form(struct rf_problems *problems, uint32_t line)
-{
-    problems->new_form_line = problems->new_form_line == 0 ? line : problems->new_form_line;
-}
-
 void rf_warning_at(struct rf_problems *problems, const struct rf_document *document, uint32_t line,
                    uint32_t column, const char *format, ...)
 {

@@ -50,7 +50,6 @@ struct rf_problems {
     uint32_t           n_warnings;
     struct rf_problem *list;
     uint32_t           n_list;
-    uint32_t new_form_line; /* the first line that release 0.1 would refuse; 0: there is none */
 };
 
 /* One document of a file. */
@@ -141,8 +140,6 @@ void rf_problem_of(struct rf_problems *problems, const char *path, const char *s
 /* Adds a problem without a file. */
 void rf_problem(struct rf_problems *problems, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Notes that a line has a form which release 0.1 refuses. */
-void rf_problems_new_form(struct rf_problems *problems, uint32_t line);
 void rf_problems_fini(struct rf_problems *problems);
 
 /* The candidate that is most similar to a mistyped word. NULL: the edit distance is above a third of the length

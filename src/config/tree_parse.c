@@ -51,7 +51,6 @@ static void report(struct builder *builder, yaml_mark_t mark, const char *text)
 /* Takes the result of a function of anchors.h. Nothing is read after a failure, so a file beyond a limit is refused quickly. */
 static void note_anchor(struct builder *builder, uint32_t line, uint32_t column, const char *why)
 {
-    rf_problems_new_form(builder->problems, line);
     if (why != NULL) {
         rf_problem_at(builder->problems, builder->document, line, column, "%s", why);
         builder->stop = true;
@@ -171,7 +170,6 @@ static void finish_map(struct builder *builder, struct rf_tree *map)
         const struct rf_tree *entry = &map->children[i - 1];
         if (entry->kind == RF_TREE_SCALAR && entry->plain && !entry->refused &&
             rf_tree_reads_null(entry->text)) {
-            rf_problems_new_form(builder->problems, entry->line);
             (void)rf_tree_leave_out(map, i - 1);
         }
     }
@@ -224,9 +222,6 @@ static void add_scalar(struct builder *builder, const yaml_event_t *event)
     bool        plain = event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
     bool        in_list = builder->depth > 0 && builder->key == NULL;
     bool        empty = plain && text[0] == 0 && !in_list;
-    if (empty) {
-        rf_problems_new_form(builder->problems, line_of(builder, event->start_mark));
-    }
     if (empty && builder->depth == 0) {
         return; /* a document without anything */
     }

@@ -96,9 +96,7 @@ struct rf_client_op {
             uint8_t early_body[RF_IDEM_HASH];
             bool    changes_nothing; /* only `completions` are to be agreed upon */
             /* Each change has a completion. PRECONDITION_FAILED then leaves open whether the write takes effect: the next try finds out. */
-            bool is_repeatable;
-            /* `expects` is of an item without a time to live: no replica forgets it before it is replaced. */
-            bool              lasts;
+            bool              is_repeatable;
             struct rf_version expects;     /* that of a strong read; hlc 0: the key has none */
             struct rf_slice   completions; /* drafts (format/completion.h); they lie in row.blob */
             /* Tables with siblings: what the client has seen, see struct rf_set_write. */
@@ -145,11 +143,10 @@ static inline struct rf_client_op rf_op_read_for(const struct rf_client_op *writ
 }
 
 /* Makes a write succeed only as the next one after what a strong read has found. @param read the row of its reply */
-static inline void rf_op_follow(struct rf_client_op *op, const struct rf_row *read, bool is_found)
+static inline void rf_op_follow(struct rf_client_op *op, const struct rf_row *read)
 {
     op->versioning = RF_BY_CONDITION;
     op->expects = read->version;
-    op->lasts = is_found && read->expiry_ms == 0;
 }
 
 enum rf_event_kind {

@@ -251,7 +251,7 @@ static bool on_read(struct rf_fold_queue *queue, const struct rf_table *table, s
     if (!fold.item.has_changed && fold.drafts.size == 0 && !fold.drafts.failed) {
         end_fold(queue, reply);
     } else if (make_write(&queue->first->request, &fold, ret_op)) {
-        rf_op_follow(ret_op, &reply->row, exists);
+        rf_op_follow(ret_op, &reply->row);
         queue->is_writing = true;
         queue->is_repeatable = fold.is_repeatable;
     } else {

@@ -44,7 +44,10 @@ static bool check_write(const struct rf_message *message)
 {
     const struct rf_row *row = &message->row;
     bool                 keyed = rf_idem_is_set(&message->idem);
-    if (message->idem.completes) {
+    if (message->as_former_owner) {
+        return false;
+    }
+    if (message->idem.whole) {
         return is_key(row->key) && row->version.hlc >> 63 == 0 && row->flags == 0 &&
                check_completing(message);
     }
@@ -54,12 +57,8 @@ static bool check_write(const struct rf_message *message)
     if (message->mode == RF_WRITE_PREPARE) { /* hlc 0: not to be compared with newer versions */
         return keyed && is_key(row->key) && row->value.size == 0 && row->version.hlc >> 63 == 0;
     }
-    if (message->idem.whole &&
-        ((row->flags & RF_ROW_SET) != 0 || row->value.size > RF_IDEM_VALUE_MAX)) {
-        return false;
-    }
     if (message->mode == RF_WRITE_ACCEPT) {
-        return keyed && is_item(row) && (message->idem.whole || row->value.size == 0);
+        return keyed && is_item(row) && row->value.size == 0;
     }
     bool known = message->mode <= RF_APPLY_REPAIR || message->mode == RF_APPLY_COMPARE ||
                  message->mode == RF_WRITE_HINTED;

@@ -44,7 +44,7 @@ static inline bool rf_completion_is_same_request(const uint8_t *name, const uint
     return memcmp(name, other, RF_IDEM_HASH - 1) == 0;
 }
 
-/* Makes the answer to a PREPARE with idem.completes: a row whose value is a list. RF_OK or RF_NO_MEMORY.
+/* Makes the answer to a PREPARE with idem.whole: a row whose value is a list. RF_OK or RF_NO_MEMORY.
  * @param lost_ms the replica has no row of the key, and its volatile engine may have lost versions up to this time; 0: it has not */
 RF_CHECKED struct rf_result rf_completions_wrap(const struct rf_buf  *list,
                                                 const struct rf_idem *ballot, uint64_t lost_ms,

@@ -59,7 +59,7 @@ bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_p
     struct rf_reader       reader = rf_reader(bytes);
     uint8_t                flags = rf_get_u8(&reader);
     struct rf_row_proposal proposal = {.flags = (uint8_t)(flags & ~HAS_COMPLETIONS)};
-    if ((flags & HAS_COMPLETIONS) != 0) {
+    if ((flags & HAS_COMPLETIONS) != 0) { /* records of releases before 0.4.0 have no lists */
         proposal.decided = rf_get_bytes(&reader, rf_get_u32(&reader));
         proposal.pending = rf_get_bytes(&reader, rf_get_u32(&reader));
     }
@@ -72,54 +72,27 @@ bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_p
     return true;
 }
 
-bool rf_idem_record_completes(const struct rf_row *record)
-{
-    return record->value.size > RF_IDEM_RECORD &&
-           (record->value.data[RF_IDEM_RECORD] & HAS_COMPLETIONS) != 0;
-}
-
 struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem, uint64_t token,
                                            const struct rf_row *row, struct rf_buf *space,
                                            struct rf_row *ret_record)
 {
     uint8_t fields[RF_IDEM_RECORD];
-    rf_assert((idem->completes || row->value.size <= RF_IDEM_VALUE_MAX) && space->size == 0);
+    rf_assert(idem->whole && space->size == 0);
     rf_idem_record_make(idem, token, row, fields, ret_record);
     rf_buf_append(space, fields, sizeof(fields));
-    if (!idem->completes) {
-        rf_buf_append(space, &row->flags, 1);
-    }
     rf_buf_append_slice(space, row->value);
     ret_record->value = rf_buf_slice(space);
     return rf_result(space->failed ? RF_NO_MEMORY : RF_OK);
 }
 
-bool rf_idem_record_row(const struct rf_row *record, struct rf_row *ret_row)
+void rf_idem_record_trim(struct rf_row *record, struct rf_version lowest)
 {
     struct rf_idem_record  fields;
     struct rf_row_proposal proposal;
-    if (!rf_ok(rf_idem_record_open(record, &fields)) ||
-        !rf_row_proposal_decode(rf_idem_record_rest(record), &proposal)) {
-        return false;
+    if (rf_ok(rf_idem_record_open(record, &fields)) && fields.version.hlc < lowest.hlc &&
+        rf_row_proposal_decode(rf_idem_record_rest(record), &proposal)) {
+        record->value.size -= proposal.value.size;
     }
-    *ret_row = (struct rf_row){
-        .version = fields.version,
-        .expiry_ms = fields.expiry_ms,
-        .flags = proposal.flags,
-        .value = proposal.value,
-    };
-    return true;
-}
-
-bool rf_idem_record_is_past(const struct rf_idem *idem, struct rf_version lowest,
-                            struct rf_row *record)
-{
-    struct rf_row row;
-    bool past = idem->whole && rf_idem_record_row(record, &row) && row.version.hlc < lowest.hlc;
-    if (past) {
-        record->value.size = idem->completes ? record->value.size - row.value.size : RF_IDEM_RECORD;
-    }
-    return past;
 }
 
 /* ---- Promises ------------------------------------------------------------------------------ */

@@ -23,9 +23,8 @@ struct rf_idem {
     struct rf_version ballot;             /* hlc 0: there is no idempotency key */
     uint64_t          until_ms;           /* the record may be forgotten then, since the epoch */
     uint64_t          now_ms;             /* the replica's time; not sent */
-    bool
-         whole; /* of a conditional write: the record contains the row, and `body` is the version that it follows */
-    bool completes; /* with `whole`: it carries completions (format/completion.h) */
+    /* Of a conditional write: the record contains a proposal, and `body` is the version that its row follows. */
+    bool whole;
 };
 
 static inline bool rf_idem_is_set(const struct rf_idem *idem)
@@ -78,7 +77,7 @@ RF_CHECKED struct rf_result rf_idem_record_open(const struct rf_row   *row,
                                                 struct rf_idem_record *ret_record);
 
 /* The record of a conditional write contains the row, so that any coordinator can complete the write:
- * behind the fields above flags (1 byte) and value. */
+ * a proposal follows the fields above. */
 #define RF_IDEM_VALUE_MAX                                                                          \
     (8u * 1024 * 1024) /* bytes; one such record fits into a message of RF_COMPARE_RECORDS */
 /* The version of a proposal that only completes requests. No row has it. */
@@ -96,26 +95,21 @@ struct rf_row_proposal {
 void rf_row_proposal_encode(struct rf_buf *buf, const struct rf_row_proposal *proposal);
 /* ret_proposal borrows the bytes. False: they are none. */
 bool rf_row_proposal_decode(struct rf_slice bytes, struct rf_row_proposal *ret_proposal);
-/* Was the record of a conditional write made in a cluster with completions? */
-bool rf_idem_record_completes(const struct rf_row *record);
 /* The bytes behind the fields of a record that rf_idem_record_open takes. */
 static inline struct rf_slice rf_idem_record_rest(const struct rf_row *record)
 {
     return rf_slice(record->value.data + RF_IDEM_RECORD, record->value.size - RF_IDEM_RECORD);
 }
 
-/* As rf_idem_record_make. With idem->completes, the row's value is an encoded proposal. The record borrows `space`, which the caller
+/* As rf_idem_record_make, for a conditional write. The row's value is an encoded proposal. The record borrows `space`, which the caller
  * frees. RF_OK or RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_idem_record_make_whole(const struct rf_idem *idem, uint64_t token,
                                                       const struct rf_row *row,
                                                       struct rf_buf       *space,
                                                       struct rf_row       *ret_record);
-/* The row in a record, without its key; it borrows the record. False: the record contains none. */
-bool rf_idem_record_row(const struct rf_row *record, struct rf_row *ret_row);
-/* A PREPARE has found the record of a conditional write: is its row below the versions that the new one may get? Then the item
- * has gone on since, and only ballot and completions still matter. The record loses its row, which is not sent back. */
-bool rf_idem_record_is_past(const struct rf_idem *idem, struct rf_version lowest,
-                            struct rf_row *record);
+/* A PREPARE has found the record of a conditional write. If its row is below the lowest version that the new one may get, the item
+ * has gone on since, and only ballot and completions still matter. The record then loses the row's value, which is not sent back. */
+void rf_idem_record_trim(struct rf_row *record, struct rf_version lowest);
 
 /* ---- Promises ------------------------------------------------------------------------------ */
 

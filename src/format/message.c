@@ -36,7 +36,7 @@ static void put_slice16(uint8_t **to, struct rf_slice bytes)
     put_bytes(to, bytes);
 }
 
-/* A flag at the end of the fields, which earlier releases neither write nor read. */
+/* A flag at the end of the fields, which is left out unless it is set. */
 static void put_option(uint8_t **to, bool set)
 {
     if (set) {
@@ -68,7 +68,7 @@ static void put_idem(uint8_t **to, const struct rf_message *message)
     put(to, idem->ballot.hlc, 8);
     put(to, idem->ballot.writer, 8);
     put(to, idem->until_ms, 8);
-    put(to, idem->completes ? 2 : idem->whole || message->as_former_owner, 1);
+    put(to, idem->whole ? 2 : message->as_former_owner, 1);
 }
 
 static void put_request(uint8_t **to, const struct rf_message *message)
@@ -385,8 +385,9 @@ static inline bool get_flag(struct rf_reader *reader)
     return flag == 1;
 }
 
-static void get_idem(struct rf_reader *reader, struct rf_idem *idem)
+static void get_idem(struct rf_reader *reader, struct rf_message *message)
 {
+    struct rf_idem *idem = &message->idem;
     struct rf_slice hash = rf_get_bytes(reader, sizeof(idem->hash));
     struct rf_slice body = rf_get_bytes(reader, sizeof(idem->body));
     if (reader->bad) {
@@ -398,8 +399,8 @@ static void get_idem(struct rf_reader *reader, struct rf_idem *idem)
     idem->ballot.writer = rf_get_u64(reader);
     idem->until_ms = rf_get_u64(reader);
     uint8_t contents = rf_get_u8(reader);
-    idem->whole = contents != 0;
-    idem->completes = contents == 2;
+    message->as_former_owner = contents == 1;
+    idem->whole = contents == 2;
     reader->bad =
         reader->bad || contents > 2 || idem->ballot.hlc == 0; /* without a ballot it is left out */
 }
@@ -444,12 +445,7 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
             message->mode = rf_get_u8(reader);
         }
         if (reader->rest.size >= IDEM_SIZE) {
-            get_idem(reader, &message->idem);
-        }
-        /* Releases up to 0.3 refuse an UPDATE with this flag. */
-        if (message->kind == RF_MSG_UPDATE && !message->idem.completes) {
-            message->as_former_owner = message->idem.whole;
-            message->idem.whole = false;
+            get_idem(reader, message);
         }
     }
 }
@@ -585,7 +581,7 @@ struct rf_result rf_bundle_next(struct rf_message *message)
         message->row.version.hlc = rf_get_u64(&reader);
         message->row.version.writer = rf_get_u64(&reader);
     } else if (rf_idem_is_set(&message->idem)) {
-        get_idem(&reader, &message->idem);
+        get_idem(&reader, message);
     }
     message->body = reader.rest;
     good = good && !reader.bad && (!has_row || rf_ok(rf_row_decode(&message->body, &message->row)));
@@ -642,6 +638,7 @@ void rf_hello_encode(struct rf_buf *buf, const struct rf_hello *hello)
     rf_put_u64(buf, hello->node);
     rf_put_slice16(buf, hello->name);
     rf_put_slice16(buf, hello->cluster);
+    rf_put_u32(buf, hello->features);
 }
 
 struct rf_result rf_hello_decode(struct rf_slice bytes, struct rf_hello *ret_hello)
@@ -653,6 +650,7 @@ struct rf_result rf_hello_decode(struct rf_slice bytes, struct rf_hello *ret_hel
     hello.node = rf_get_u64(&reader);
     hello.name = rf_get_slice16(&reader);
     hello.cluster = rf_get_slice16(&reader);
+    hello.features = reader.rest.size == 0 ? 0 : rf_get_u32(&reader);
     if (reader.bad || hello.node == 0 || hello.name.size == 0) {
         return rf_result(RF_CORRUPT);
     }

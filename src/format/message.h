@@ -172,6 +172,7 @@ struct rf_hello {
     uint64_t                node;
     struct rf_slice         name;
     struct rf_slice         cluster;
+    uint32_t                features; /* ring/features.h; 0 from releases before 0.5.0 */
 };
 
 /* Appends the message as one frame. Out of memory shows in buf->failed. */
@@ -180,7 +181,6 @@ void rf_message_encode(struct rf_buf *buf, const struct rf_message *message);
 struct rf_blob *rf_message_frame(const struct rf_message *message);
 
 /* A bundle is one frame with several messages of one kind, which share most fields: reads, writes, or their answers.
- * Writes with an idempotency key may share a frame only in a cluster with RF_FEATURE_KEYED_BUNDLES; the caller sees to that.
  * It is no longer than the frames that a node takes from one that it does not know as a member yet. */
 #define RF_BUNDLE_BYTES 4096u
 #define RF_BUNDLE_MAX 64u /* messages */

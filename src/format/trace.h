@@ -15,7 +15,7 @@ enum rf_trace_from {
     RF_TRACE_MEMTABLE,
     RF_TRACE_FROZEN, /* the memtable that is being flushed */
     RF_TRACE_FILE,
-    RF_TRACE_ENGINE, /* the table's storage engine; only in clusters with RF_FEATURE_ENGINES */
+    RF_TRACE_ENGINE, /* the table's storage engine */
 };
 
 enum rf_trace_cache {

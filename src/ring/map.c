@@ -14,7 +14,7 @@
 
 #define MAP_FORMAT_UNFILLED 7u /* only while a table has such owners */
 #define MAP_FORMAT 6u
-#define MAP_FORMAT_PLAIN 5u /* without features: nodes of release 0.1 read it */
+#define MAP_FORMAT_PLAIN 5u /* of release 0.1; read only */
 
 void rf_map_fini(struct rf_map *map)
 {
@@ -176,9 +176,7 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
         return;
     }
     bool has_unfilled = rf_map_n_unfilled(map) != 0;
-    rf_put_u8(buf, map->features == 0 ? MAP_FORMAT_PLAIN
-                   : has_unfilled     ? MAP_FORMAT_UNFILLED
-                                      : MAP_FORMAT);
+    rf_put_u8(buf, has_unfilled ? MAP_FORMAT_UNFILLED : MAP_FORMAT);
     rf_put_varint(buf, map->epoch);
     rf_put_varint(buf, map->layout);
     rf_put_varint(buf, map->n);
@@ -194,11 +192,9 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
     }
     rf_map_tables_encode(buf, map);
     rf_map_rights_encode(buf, map);
-    if (map->features != 0) {
-        rf_put_u32(buf, map->features);
-        rf_put_u64(buf, map->secret);
-        rf_map_sources_encode(buf, map);
-    }
+    rf_put_u32(buf, map->features);
+    rf_put_u64(buf, map->secret);
+    rf_map_sources_encode(buf, map);
     if (has_unfilled) {
         rf_map_unfilled_encode(buf, map);
     }
@@ -284,7 +280,7 @@ static struct rf_result check(const struct rf_map *map)
     return rf_result(valid && n_owners != 0 ? RF_OK : RF_CORRUPT);
 }
 
-struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
+struct rf_result rf_map_decode_any(struct rf_slice bytes, struct rf_map *ret_map)
 {
     struct rf_reader reader = rf_reader(bytes);
     uint8_t          format = rf_get_u8(&reader);
@@ -317,8 +313,7 @@ struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
         map.features = rf_get_u32(&reader);
         map.secret = rf_get_u64(&reader);
         rf_map_sources_decode(&reader, &map);
-        reader.bad = reader.bad || (map.features & RF_FEATURE_FULL_MAP) == 0 ||
-                     (map.features & ~RF_FEATURES) != 0;
+        reader.bad = reader.bad || map.features == 0 || (map.features & ~RF_FEATURES) != 0;
     }
     if (rf_ok(result) && format == MAP_FORMAT_UNFILLED) {
         result = rf_map_unfilled_decode(&reader, &map);
@@ -332,6 +327,18 @@ struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
     }
     *ret_map = map;
     return result;
+}
+
+struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map)
+{
+    struct rf_map map = {0};
+    RF_TRY(rf_map_decode_any(bytes, &map));
+    if (!rf_has_base_features(map.features)) {
+        rf_map_fini(&map);
+        return rf_result(RF_WRONG_VERSION);
+    }
+    *ret_map = map;
+    return rf_result(RF_OK);
 }
 
 /* ---- The next map --------------------------------------------------------------------------- */

@@ -37,7 +37,7 @@ struct rf_map {
     uint64_t epoch;    /* 1: the first map; 0: there is none yet */
     uint64_t layout;   /* epoch of the last map that has changed owners: requests carry it */
     uint32_t features; /* ring/features.h: all members have them */
-    uint64_t secret;   /* with RF_FEATURE_FULL_MAP: a hash of cluster.hash_secret_file's hash */
+    uint64_t secret;   /* a hash of cluster.hash_secret_file's hash */
     uint32_t n;
     struct rf_map_member *members; /* in the order in which they came */
     uint32_t              n_tables;
@@ -51,8 +51,10 @@ struct rf_map {
 void                        rf_map_fini(struct rf_map *map);
 RF_CHECKED struct rf_result rf_map_copy(const struct rf_map *map, struct rf_map *ret_map);
 void                        rf_map_encode(struct rf_buf *buf, const struct rf_map *map);
-/* RF_OK, RF_CORRUPT (structure, or a map that breaks a rule above) or RF_NO_MEMORY. */
+/* RF_OK, RF_CORRUPT (structure, or a map that breaks a rule above), RF_WRONG_VERSION (of a cluster older than 0.4.0) or RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_map_decode(struct rf_slice bytes, struct rf_map *ret_map);
+/* Also reads the map of a cluster older than 0.4.0, which a node must convert before it uses it (ring/map_convert.h). */
+RF_CHECKED struct rf_result rf_map_decode_any(struct rf_slice bytes, struct rf_map *ret_map);
 uint64_t                    rf_map_digest(const struct rf_map *map);
 
 const struct rf_map_member *rf_map_find(const struct rf_map *map,

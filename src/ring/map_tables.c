@@ -216,7 +216,6 @@ bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t
 {
     size_t bytes = text_bytes(map, true);
     bool   changed = false;
-    rf_assert((map->features & RF_FEATURE_FULL_MAP) != 0);
     for (const struct rf_map_table *file = files; file != files + n; file++) {
         struct rf_map_table *table = find(map, file->name);
         bool                 wanted =

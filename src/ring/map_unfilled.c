@@ -68,7 +68,7 @@ bool rf_map_set_unfilled(struct rf_map *map, const char *name, uint64_t node, bo
 {
     const struct rf_map_table *table = rf_map_table(map, name);
     rf_assert(map->share == NULL);
-    if (table == NULL || table->text == NULL || (map->features & RF_FEATURE_UNFILLED) == 0 ||
+    if (table == NULL || table->text == NULL ||
         rf_unfilled_has(table->unfilled, node) == is_unfilled ||
         (is_unfilled && rf_map_n_unfilled(map) >= RF_UNFILLED_MAX)) {
         return false;
@@ -123,8 +123,7 @@ struct rf_result rf_map_unfilled_decode(struct rf_reader *reader, struct rf_map 
             }
         }
     }
-    bool is_valid = rf_map_n_unfilled(map) != 0 && (map->features & RF_FEATURE_UNFILLED) != 0;
-    return rf_result(is_valid ? RF_OK : RF_CORRUPT);
+    return rf_result(rf_map_n_unfilled(map) != 0 ? RF_OK : RF_CORRUPT);
 }
 
 uint64_t rf_map_unfilled_digest(const struct rf_map *map, uint64_t seed)

@@ -3,11 +3,9 @@
 #include "base/assert.h"
 #include "base/regions.h"
 
-#define OLDEST_VOTERS 7u /* of maps that nodes of release 0.1 may use */
-
 /* A vote needs no data, so a member that lost its disk votes again at once, under its new id. Else two lost disks could
  * keep the map from changing for ever. */
-static bool may_vote(const struct rf_map *map, const struct rf_map_member *member)
+bool rf_map_may_vote(const struct rf_map *map, const struct rf_map_member *member)
 {
     return member->state == RF_MEMBER_NORMAL || rf_map_has_returned(map, member) ||
            (member->state == RF_MEMBER_LEAVING && !rf_map_is_gone(map, member->node));
@@ -41,15 +39,13 @@ static uint32_t count_in_rack(const struct rf_map *map, const struct voters *vot
 /* Each turn gives every rack one more voter. */
 static struct voters choose_in(const struct rf_map *map, uint64_t region)
 {
-    bool          spread = (map->features & RF_FEATURE_FULL_MAP) != 0;
-    uint32_t      max = spread ? RF_VOTERS_MAX : OLDEST_VOTERS;
     struct voters voters = {0};
-    for (uint32_t turn = 0; turn <= voters.n && voters.n < max; turn++) {
-        for (uint32_t i = 0; i < map->n && voters.n < max; i++) {
+    for (uint32_t turn = 0; turn <= voters.n && voters.n < RF_VOTERS_MAX; turn++) {
+        for (uint32_t i = 0; i < map->n && voters.n < RF_VOTERS_MAX; i++) {
             const struct rf_map_member *member = &map->members[i];
-            if (!member->silent && !is_chosen(&voters, i) && may_vote(map, member) &&
+            if (!member->silent && !is_chosen(&voters, i) && rf_map_may_vote(map, member) &&
                 rf_rack_region_id(member->rack) == region &&
-                (!spread || count_in_rack(map, &voters, member->rack) == turn)) {
+                count_in_rack(map, &voters, member->rack) == turn) {
                 voters.places[voters.n++] = i;
             }
         }
@@ -81,7 +77,7 @@ static struct voters choose(const struct rf_map *map)
         while (regions[at] != regions[n]) {
             at++;
         }
-        if (at == n && !map->members[i].silent && may_vote(map, &map->members[i])) {
+        if (at == n && !map->members[i].silent && rf_map_may_vote(map, &map->members[i])) {
             of[n++] = choose_in(map, regions[at]);
         }
     }
@@ -112,7 +108,7 @@ static bool replace_one(struct rf_map *map, rf_map_is_down *is_down, void *conte
     bool          has_spare = false;
     for (uint32_t i = 0; i < map->n && !has_spare; i++) {
         const struct rf_map_member *member = &map->members[i];
-        has_spare = !member->silent && !is_chosen(&voters, i) && may_vote(map, member) &&
+        has_spare = !member->silent && !is_chosen(&voters, i) && rf_map_may_vote(map, member) &&
                     !is_down(context, member->node);
     }
     for (uint32_t i = 0; i < voters.n && has_spare; i++) {
@@ -153,7 +149,7 @@ const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *co
         return "most nodes that decide about changes are up, and can agree: there is nothing to recover";
     }
     for (uint32_t i = 0; i < map->n; i++) {
-        n_left += may_vote(map, &map->members[i]) && !is_down(context, map->members[i].node);
+        n_left += rf_map_may_vote(map, &map->members[i]) && !is_down(context, map->members[i].node);
     }
     if (n_left == 0) {
         return "no node with data is up: start one first";
@@ -163,17 +159,5 @@ const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *co
         member->silent = member->state != RF_MEMBER_LEFT && is_down(context, member->node);
     }
     map->epoch += RF_MAP_JUMP;
-    return NULL;
-}
-
-const char *rf_map_hear(struct rf_map *map, uint64_t node)
-{
-    const struct rf_map_member *member = rf_map_find(map, node);
-    rf_assert(map->share == NULL);
-    if (member == NULL || !member->silent) {
-        return "the node has its vote";
-    }
-    map->members[member - map->members].silent = false;
-    map->epoch++;
     return NULL;
 }

@@ -8,9 +8,11 @@
 #define RF_VOTERS_MAX 9u
 
 /* Returns the number of voters: all owners but the silent ones, up to RF_VOTERS_MAX. The regions take turns, and within each the racks, each with the owner that
- * has been there longest. Without RF_FEATURE_FULL_MAP they are the seven oldest owners. Of a member that lost its disk the new id votes.
+ * has been there longest. Of a member that lost its disk the new id votes.
  * @param ret_nodes RF_VOTERS_MAX */
 uint32_t rf_map_voters(const struct rf_map *map, uint64_t *ret_nodes);
+/* Is the member an owner that can be a voter, unless it is silent? */
+bool rf_map_may_vote(const struct rf_map *map, const struct rf_map_member *member);
 
 /* Makes voters that are down silent, as long as live owners can take their places, and gives silent members that are up their votes
  * back. The epoch stays. Returns whether anything has changed. */
@@ -27,7 +29,5 @@ static inline bool rf_map_was_recovered(const struct rf_map *map)
     return map->epoch > RF_MAP_JUMP;
 }
 const char *rf_map_recover(struct rf_map *map, rf_map_is_down *is_down, void *context);
-/* A silent member has a vote again. */
-const char *rf_map_hear(struct rf_map *map, uint64_t node);
 
 #endif

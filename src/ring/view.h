@@ -75,7 +75,6 @@ struct rf_view {
     uint64_t         map_epoch; /* of the map itself */
     struct rf_ring
         *ring; /* one reference; while owners change, it has the tokens before and after */
-    bool has_completions; /* the map has RF_FEATURE_COMPLETIONS */
     /* This node's replica may lack writes that it has acknowledged, so it counts towards no quorum (rf_control_counts). */
     bool             abstains;
     uint32_t         n_departed; /* members of the map that have LEFT */

@@ -26,6 +26,7 @@
 #include "server/catalog/engines.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/tables.h"
+#include "server/host/seed_check.h"
 #include "server/host/shard_host.h"
 #include "server/host/upgrade.h"
 #include "storage/file/whole_file.h"
@@ -479,8 +480,8 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     server->drain_delay_us = (uint64_t)server->config.limits.drain_delay_ms * 1000;
     server->started_ms = rf_clock_now().mono_us / 1000;
     /* Of two processes with one configuration, the database gives the better reason. */
-    if (!(is_dir_in_use(server) || can_listen(server)) || !rf_server_upgrade(server) ||
-        !open_db(server)) {
+    if (!(is_dir_in_use(server) || (can_listen(server) && rf_seed_check(server))) ||
+        !rf_server_upgrade(server) || !open_db(server)) {
         rf_quarantine_undo_start();
         unfinished = server;
         return 1;

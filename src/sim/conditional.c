@@ -10,10 +10,8 @@ void rf_sim_note_expected(struct rf_sim *sim, const struct rf_sim_op *op,
     rf_assert(sim->options.conditional && op->strong);
     client->has_context = true;
     client->key = op->key;
-    struct rf_client_op write = {0};
-    rf_op_follow(&write, &reply->row, reply->rc == RF_OK);
-    client->expects = write.expects;
-    client->lasts = write.lasts;
+    client->expects = reply->row.version;
+    client->lasts = reply->rc == RF_OK && reply->row.expiry_ms == 0;
 }
 
 void rf_sim_use_expected(struct rf_sim *sim, struct rf_sim_op *op)
@@ -31,9 +29,8 @@ bool rf_sim_has_expected(const struct rf_sim *sim, uint32_t client)
     return sim->options.conditional && sim->clients[client].has_context;
 }
 
-/* Do both writes take the place of the same version? Replicas forget a decision: that on a lasting item two request timeouts after its
- * last ballot, others after half of tombstone_grace. A write whose client got no answer, and that no read has shown, may be lost
- * then. Two that were acknowledged never replace the same lasting item.
+/* Do both writes take the place of the same version? Replicas forget a decision after half of tombstone_grace. A write whose client got
+ * no answer, and that no read has shown, may be lost then. Two that were acknowledged never replace the same lasting item.
  * @param acked b is acknowledged */
 static bool is_same_place(const struct rf_sim *sim, const struct rf_sim_op *a,
                           const struct rf_sim_op *b, struct rf_version version, bool acked)
@@ -41,9 +38,7 @@ static bool is_same_place(const struct rf_sim *sim, const struct rf_sim_op *a,
     uint64_t a_ms = rf_hlc_ms(a->only.hlc);
     uint64_t b_ms = rf_hlc_ms(version.hlc);
     uint64_t between_ms = a_ms < b_ms ? b_ms - a_ms : a_ms - b_ms;
-    uint64_t known_ms =
-        a->lasts ? RF_SIM_TIMEOUT_US / 1000 /* the rest may pass between first and last try */
-                 : sim->table.tombstone_grace_ms / 2;
+    uint64_t known_ms = sim->table.tombstone_grace_ms / 2;
     return rf_ballot_compare(a->expects, b->expects) == 0 &&
            (between_ms < known_ms || (a->lasts && acked && a->state == RF_SIM_OP_ACKED));
 }

@@ -193,16 +193,15 @@ static void send_try(struct rf_sim *sim, uint32_t node, uint32_t number)
     }
 }
 
-static void send_request(struct rf_sim *sim, uint32_t node, enum item item, bool may_have_key)
+static void send_request(struct rf_sim *sim, uint32_t node, enum item item)
 {
     struct rf_sim_folds *self = sim->folds;
     uint32_t             number = self->n_requests++;
     bool                 is_plain = item == REPLACED && rf_sim_chance(sim, 200000);
-    self->requests[number] =
-        (struct request){.item = item,
-                         .has_key = may_have_key && !is_plain && rf_sim_chance(sim, 800000),
-                         .began_us = sim->now_us,
-                         .floor = self->shown[item]};
+    self->requests[number] = (struct request){.item = item,
+                                              .has_key = !is_plain && rf_sim_chance(sim, 800000),
+                                              .began_us = sim->now_us,
+                                              .floor = self->shown[item]};
     if (is_plain) {
         struct rf_event event = {
             .kind = RF_EV_CLIENT,
@@ -238,7 +237,7 @@ void rf_sim_maybe_fold(struct rf_sim *sim, uint32_t node)
             sim->now_us < self->requests[former].began_us + RETRY_US) {
             send_try(sim, node, former);
         } else if (self->n_requests < REQUESTS_MAX) {
-            send_request(sim, node, item, view->has_completions);
+            send_request(sim, node, item);
         }
     } while (rf_sim_chance(sim, 500000));
 }

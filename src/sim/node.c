@@ -102,9 +102,6 @@ void rf_sim_take_mail(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mac
         rf_sim_store_set_layout(node->store, machine, table->id, table->layout,
                                 table->side[1].serving != NULL);
     }
-    if (event->kind == RF_EV_VIEW && machine < sim->options.n_shards && node->store != NULL) {
-        rf_sim_store_set_completions(node->store, machine, event->as.view->has_completions);
-    }
     rf_sim_push(sim, node, machine, event);
 }
 
@@ -312,7 +309,6 @@ static struct rf_view *take_view(struct rf_sim *sim, const struct rf_sim_node *n
     }
     rf_assert(rf_ok(rf_control_view(node->control, shared->ring->seed, shared->tables,
                                     shared->n_tables, NULL, &own)));
-    own->has_completions = shared->has_completions;
     own->abstains = true;
     return own;
 }

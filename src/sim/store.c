@@ -383,15 +383,6 @@ void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_
     }
 }
 
-void rf_sim_store_set_completions(struct rf_sim_store *store, uint32_t shard, bool has_completions)
-{
-    if (store->config.engine) {
-        rf_store_set_completions(rf_db_store(store->db, shard), has_completions);
-    } else {
-        rf_model_set_completions(store->models[shard], has_completions);
-    }
-}
-
 uint32_t rf_sim_store_poll(struct rf_sim_store *store, uint32_t shard,
                            struct rf_store_done *ret_done, uint32_t max)
 {

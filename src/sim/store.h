@@ -89,8 +89,6 @@ struct rf_sim_engines *rf_sim_store_engines(const struct rf_sim_store *store);
 /* As rf_store_set_outage. The real database only. */
 void rf_sim_store_set_outage(struct rf_sim_store *store, uint32_t shard, bool lasts,
                              uint64_t wall_ms);
-/* As rf_store_set_completions. */
-void rf_sim_store_set_completions(struct rf_sim_store *store, uint32_t shard, bool has_completions);
 /* As rf_store_set_layout. */
 void rf_sim_store_set_layout(struct rf_sim_store *store, uint32_t shard, uint64_t table,
                              uint64_t layout, bool moves);

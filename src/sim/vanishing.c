@@ -36,7 +36,7 @@ static void send_request(struct rf_sim *sim, uint32_t node, uint32_t number, enu
     if (request == READ) {
         op = rf_op_read_for(&op);
     } else if (request != DELETE) {
-        rf_op_follow(&op, &(struct rf_row){.version = sim->vanishing[number].version}, false);
+        rf_op_follow(&op, &(struct rf_row){.version = sim->vanishing[number].version});
     }
     op.client = RF_SIM_VANISHER + (uint64_t)number * REQUESTS + request;
     rf_sim_push(sim, &sim->nodes[node], (uint32_t)rf_sim_random(sim, sim->options.n_shards),
@@ -51,9 +51,6 @@ static bool advance(struct rf_sim *sim, uint32_t node, uint32_t number,
     struct rf_sim_vanishing *key = &sim->vanishing[number];
     const struct rf_view    *view =
         sim->nodes[node].up ? rf_shard_view(sim->nodes[node].shards[0]) : NULL;
-    if (view != NULL && !view->has_completions && is_volatile(number) && goal == RF_SIM_UPDATED) {
-        goal = RF_SIM_TO_UPDATE; /* until the upgrade ends, replicas reject updates of lost items */
-    }
     if (key->stage >= goal || view == NULL) {
         return key->stage >= goal;
     }

@@ -78,10 +78,6 @@ static struct rf_view *build_view(const struct rf_sim *sim, const struct rf_cont
         tables[n_tables++] = neighbour(sim, RF_SIM_FOLDED);
     }
     rf_assert(rf_ok(rf_control_view(control, seed, tables, n_tables, NULL, &view)));
-    /* Some clusters get completions with a later map or never, as in an upgrade. */
-    view->has_completions =
-        view->has_completions && (sim->options.seed % 7 < 5 ||
-                                  rf_control_map(control)->epoch > 3 + sim->options.seed / 7 % 8);
     return view;
 }
 

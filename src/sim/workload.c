@@ -391,7 +391,6 @@ static void submit_op(struct rf_sim *sim, uint64_t number)
                       : op->keyed          ? RF_BY_KEY
                                            : RF_BY_COORDINATOR,
         .expects = op->expects,
-        .lasts = op->lasts,
         .row = {.version = op->stamp,
                 .key = rf_slice(blob->data, name.size),
                 .value = rf_slice(blob->data + name.size, size),

@@ -73,7 +73,6 @@ static enum rf_store_status put_both(struct rf_store *store, struct rf_store_tab
                                      uint64_t *seq)
 {
     size_t               row_bytes = rf_row_size(&op->as.apply.row) + RECORD_ROOM;
-    size_t               record_bytes = op->as.apply.idem.whole ? row_bytes : RECORD_ROOM;
     enum rf_store_status room = check_room(store, op);
     if (room != RF_STORE_STORED) {
         return room;
@@ -81,7 +80,7 @@ static enum rf_store_status put_both(struct rf_store *store, struct rf_store_tab
     struct rf_part      *part = rf_table_part(&store->tables, table, op->token);
     enum rf_store_status stored = make_ready(store, part, op);
     if (stored == RF_STORE_STORED) {
-        stored = rf_wal_has_room(store->log.wal, record_bytes, row_bytes) &&
+        stored = rf_wal_has_room(store->log.wal, RECORD_ROOM, row_bytes) &&
                          rf_log_queue_reserve(&store->log)
                      ? rf_store_put_record(store, op, record, seq)
                      : RF_STORE_FAILED;

@@ -4,7 +4,7 @@
 
 uint32_t rf_recall_count(const struct rf_store_op *op)
 {
-    bool recalls = op->kind == RF_STORE_PREPARE && op->as.paxos.idem.completes;
+    bool recalls = op->kind == RF_STORE_PREPARE && op->as.paxos.idem.whole;
     return recalls ? 2 * (uint32_t)(op->as.paxos.row.value.size / RF_IDEM_HASH) : 0;
 }
 

@@ -111,8 +111,6 @@ void rf_store_prefetch(struct rf_store *store, const struct rf_store_op *const *
 /* The owners of the table have changed: from now on operations with another layout are refused, also those that wait for the
  * disk. Thread: owner. Blocks: no. @param moves under this layout, owners or quorums are changing */
 void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout, bool moves);
-/* Whether the cluster has completions, by the newest view. Thread: owner. */
-void rf_store_set_completions(struct rf_store *store, bool has_completions);
 /* This store, or another one of the node, may be unsure about stamped writes up to this version. Thread: owner. Blocks: no. */
 uint64_t rf_store_stamp_horizon(const struct rf_store *store);
 /* All tables begin anew as after a restore (RF_LOSS_RESTORED), also those that come until that is over. Thread: owner. */

@@ -98,7 +98,6 @@ struct rf_store {
     struct rf_promised *promised; /* of the node, by partition */
     struct rf_renewal   renewal;
     struct rf_recalled  recalled;
-    bool                has_completions;
     struct rf_dots      dots;
     struct rf_marks_log marks;
     uint64_t applies, reads, scans, newer, memtable_hits, cannot_say, healed; /* since the start */

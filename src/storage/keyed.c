@@ -237,13 +237,13 @@ static uint64_t lost_with_engine(const struct rf_store *store, const struct rf_s
                : lost;
 }
 
-/* Would the coordinator store the record's row again, although that may have been deleted, and lost with its tombstone? With
- * completions, the coordinator learns of the loss and decides. */
+/* Would the coordinator store the record's row again, although that may have been deleted, and lost with its tombstone? The
+ * coordinator of a conditional write learns of the loss and decides. */
 static bool retries_lost_write(const struct rf_idem *idem, const struct rf_lookup *record,
                                uint64_t lost_hlc)
 {
     struct rf_idem_record known;
-    return lost_hlc != 0 && !idem->completes && is_known(idem, record) &&
+    return lost_hlc != 0 && !idem->whole && is_known(idem, record) &&
            rf_ok(rf_idem_record_open(&record->search.best, &known)) &&
            rf_idem_record_began_hlc(&known) <= lost_hlc;
 }
@@ -269,8 +269,10 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
     }
     struct rf_row known = record->search.best;
     bool          seen = is_known(&op->as.paxos.idem, record);
-    if (!seen || rf_idem_record_is_past(&op->as.paxos.idem, op->as.paxos.row.version, &known) ||
-        op->as.paxos.idem.completes) {
+    if (seen && op->as.paxos.idem.whole) {
+        rf_idem_record_trim(&known, op->as.paxos.row.version);
+    }
+    if (!seen || op->as.paxos.idem.whole) {
         struct rf_version newer = newer_than_stamp(store, op, row);
         if (newer.hlc != 0) {
             return answer_newer(store, newer, done);
@@ -278,13 +280,13 @@ struct rf_result rf_store_prepare(struct rf_store *store, const struct rf_store_
     }
     struct rf_buf *recalled = &store->recalled.records;
     if (!seen && recalled->size == 0 && !recalled->failed &&
-        (lost_hlc == 0 || !op->as.paxos.idem.completes)) {
+        (lost_hlc == 0 || !op->as.paxos.idem.whole)) {
         return promise(store, op, RF_STORE_PROMISED, 0, done);
     }
-    if (seen && op->as.paxos.idem.completes) {
+    if (seen && op->as.paxos.idem.whole) {
         rf_row_encode(recalled, &known);
     }
-    return rf_ok(op->as.paxos.idem.completes
+    return rf_ok(op->as.paxos.idem.whole
                      ? rf_completions_wrap(recalled, &op->as.paxos.idem, rf_hlc_ms(lost_hlc),
                                            &done->as.prepare.record)
                      : rf_row_copy(&known, &done->as.prepare.record))
@@ -366,7 +368,7 @@ struct rf_result rf_store_accept(struct rf_store *store, const struct rf_store_o
     }
     struct rf_row          row = paxos->row;
     struct rf_row_proposal proposal = {0};
-    if (paxos->idem.completes && rf_row_proposal_decode(row.value, &proposal)) {
+    if (paxos->idem.whole && rf_row_proposal_decode(row.value, &proposal)) {
         row.flags = proposal.flags;
     }
     /* The completions come first in the log, so a replica that has the record has them, too. */

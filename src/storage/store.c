@@ -113,18 +113,9 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
     found->moves = moves;
 }
 
-void rf_store_set_completions(struct rf_store *store, bool has_completions)
-{
-    store->has_completions = has_completions;
-}
-
 static bool is_refused(const struct rf_store *store, const struct rf_store_table *table,
                        const struct rf_store_op *op)
 {
-    if ((op->kind == RF_STORE_PREPARE || op->kind == RF_STORE_ACCEPT) &&
-        rf_paxos_differs(&op->as.paxos, store->has_completions)) {
-        return true;
-    }
     if (table->policy.dropped || op->layout == 0) {
         return table->policy.dropped;
     }

@@ -206,29 +206,21 @@ struct rf_read_done {
  * PREPARE promises to follow no lower ballot. The answer comes when the promise outlasts a restart:
  * PROMISED, or SEEN if a value was accepted before. NEWER refuses, because of a higher ballot or of
  * a row that is not older than row.version; with hlc 0, rows do not count. CANNOT_SAY: promises or
- * records may be lost. With idem.whole, row.version is the lowest version that the write may get,
- * and a record with a lower one comes back without its row.
+ * records may be lost.
  *
  * ACCEPT makes a record of the row's version and expiry durable, if the ballot is the one that was
- * promised last: STORED, OVERTAKEN or FULL. With idem.whole the record contains the whole row. The
- * row does not become visible: that takes an APPLY.
+ * promised last: STORED, OVERTAKEN or FULL. The row does not become visible: that takes an APPLY.
  *
- * With idem.completes, the value of a PREPARE names further records, and SEEN brings all that are there (rf_completions_wrap). A
- * newer row refuses it whatever the record is. The value of an ACCEPT is a proposal, whose decided completions are stored, too.
- * With idem.whole, the answer is DIFFERS unless idem.completes agrees with the store's view of the cluster.
+ * A conditional write has idem.whole. In its PREPARE, row.version is the lowest version that the write may get, and a newer row refuses
+ * it whatever the record is. The value names further records, and SEEN brings all that are there (rf_completions_wrap). The value of
+ * its ACCEPT is a proposal, which becomes part of the record, and whose decided completions are stored, too.
  *
  * RECALL asks whether there is a record, and changes nothing: SEEN, ABSENT or CANNOT_SAY. */
 struct rf_paxos_op {
-    /* The write that is proposed. It has a value only in an ACCEPT with idem.whole, or with idem.completes. */
+    /* The write that is proposed. It has a value only with idem.whole. */
     struct rf_row  row;
     struct rf_idem idem;
 };
-
-/* Conditional writes with completions and those without would not see each other. */
-static inline bool rf_paxos_differs(const struct rf_paxos_op *op, bool has_completions)
-{
-    return op->idem.whole && op->idem.completes != has_completions;
-}
 
 struct rf_prepare_done {
     /* NEWER: the next ballot must be above this. */

@@ -144,10 +144,10 @@ def frames(raw, count):
         count -= 1
 
 
-def hello(name, cluster="dev", node=0x7700, versions=(1, 1)):
+def hello(name, cluster="dev", node=0x7700, versions=(1, 1), features=0xffffffff):
     name, cluster = name.encode(), cluster.encode()
     return frame(1, struct.pack("<HHQ", *versions, node) + struct.pack("<H", len(name)) + name
-                 + struct.pack("<H", len(cluster)) + cluster)
+                 + struct.pack("<H", len(cluster)) + cluster + struct.pack("<I", features))
 
 
 # ---- Server processes ------------------------------------------------------------------------

@@ -201,14 +201,6 @@ static inline int set_up_table(void **state, const struct rf_table *table)
     return 0;
 }
 
-static inline void set_completions(struct bench *bench, bool has_completions)
-{
-    bench->view->has_completions = has_completions;
-    for (uint32_t i = 0; i < NODES; i++) {
-        rf_model_set_completions(bench->stores[i], has_completions);
-    }
-}
-
 static inline int tear_down(void **state)
 {
     struct bench *bench = *state;

@@ -123,10 +123,11 @@ ADDED_BY_RELEASE = {
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
-    "upgrade": [soak("upgrade-0.4", "upgrade"), soak("clients-0.4", "clients", ("go",)), soak("racks-0.4", "racks", ("jq",))],
+    "upgrade": [soak("upgrade-0.4", "upgrade"), soak("clients-0.4", "clients", ("go",)), soak("racks-0.4", "racks", ("jq",)),
+                soak("old-releases", "releases")],
     "fleet": [soak("fleet", "fleet")],
     "seeds": [soak("seeds", "sim 300")],
-    "careless": [soak("careless-0.4", "careless 16")],
+    "careless": [soak("careless-0.4", "careless 40")],
     # Short rounds of the other campaigns, so that their scripts keep working.
     "campaigns": [soak("kills", "kill 20"), soak("freezes", "freeze 10"), soak("bad-plugins", "plugins 200"), soak("growth", "grow 6"),
                   soak("changes", "changes 1")],

@@ -307,7 +307,6 @@ static void print_row(const struct rf_setting *row, const char *file, bool json,
         rf_json_text(&text, "type", type_name(row->type));
         rf_json_text(&text, "default", def);
         rf_json_bool(&text, "live", row->effect == RF_EFFECT_LIVE);
-        rf_json_bool(&text, "effect", row->effect != RF_EFFECT_NONE);
         rf_json_text(&text, "doc", row->doc);
         rf_json_close(&text, "}");
         printf("%s%.*s", first ? "" : ",", (int)text.size, (const char *)text.data);
@@ -323,9 +322,8 @@ static void print_row(const struct rf_setting *row, const char *file, bool json,
         printf("\n  range: %lld to %lld%s", (long long)row->min, (long long)row->max, unit);
     }
     printf("\n  default: %s\n  %s\n", def,
-           row->effect == RF_EFFECT_NONE   ? "has no effect"
-           : row->effect == RF_EFFECT_LIVE ? "takes effect on `config reload`"
-                                           : "takes effect at the next start");
+           row->effect == RF_EFFECT_LIVE ? "takes effect on `config reload`"
+                                         : "takes effect at the next start");
 }
 
 /* Is the key this setting, or the section that it belongs to? */
@@ -396,8 +394,7 @@ static void print_defaults(const struct rf_setting *rows, uint32_t n)
     for (uint32_t i = 0; i < n; i++) {
         const struct rf_setting *row = &rows[i];
         const char *def = row->def == NULL ? "(required)" : row->def[0] == 0 ? "(unset)" : row->def;
-        printf("%-28s %-28s # %s%s\n", row->path, def, row->doc,
-               row->effect == RF_EFFECT_NONE ? " (no effect)" : "");
+        printf("%-28s %-28s # %s\n", row->path, def, row->doc);
     }
 }
 

@@ -16,7 +16,7 @@ struct rf_result rf_snapshot_map_read(const struct rf_restore_source *source,
         (void)rf_get_u64(&reader);
         struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));
         result = format >= RF_STATE_FORMAT_MIN && format <= RF_STATE_FORMAT_MAX
-                     ? rf_map_decode(map, ret_map)
+                     ? rf_map_decode_any(map, ret_map)
                      : rf_result(RF_WRONG_VERSION);
     }
     rf_buf_fini(&state);

@@ -247,7 +247,9 @@ static void dispatch(struct rf_control *control, const struct rf_message *messag
         on_checkpoint(control, message);
         break;
     case RF_MSG_UNKNOWN_KIND:
-        (rf_rollback_is_answer(message) ? on_checkpoint : rf_releases_message)(control, message);
+        if (rf_rollback_is_answer(message)) {
+            on_checkpoint(control, message);
+        }
         break;
     case RF_MSG_HELLO:
     case RF_MSG_REPORT:

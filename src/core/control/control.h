@@ -124,11 +124,9 @@ uint32_t rf_control_release(const struct rf_control *control, uint32_t index);
 /* A voter that passes on what the members of a large cluster have told it. Each turn has the next one. 0: the cluster is small, or
  * no such voter answers. */
 uint64_t rf_control_collector(const struct rf_control *control, uint32_t turn);
-/* Whether the member's release has collectors. */
-bool rf_control_uses_collectors(const struct rf_control *control, uint32_t index);
 /* The feature check. Returns the name of a member that lacks one of the features, or has not said that it has them. NULL: they may be
- * used. Valid until the next step. @param live_only members that are down do not count */
-const char *rf_control_lacks(const struct rf_control *control, uint32_t features, bool live_only);
+ * used. Valid until the next step. */
+const char *rf_control_lacks(const struct rf_control *control, uint32_t features);
 /* A member of another cluster that misses this node, which has then founded its own in error and must not serve. NULL: there is none. */
 const char *rf_control_rival(const struct rf_control *control);
 /* A node of another side of this cluster that was heard lately, and goes on with a map of its own. NULL: there is none. */

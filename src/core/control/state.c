@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "core/control/machine.h"
 #include "format/cluster_state.h"
+#include "ring/map_convert.h"
 
 #define STATE_FORMAT 2u
 #define STATE_FORMAT_DOUBTS 3u   /* the same, followed by what put_doubts writes */
@@ -100,12 +101,8 @@ static struct rf_result get_departed(struct rf_control *control, struct rf_reade
 
 static void encode_state(const struct rf_control *control, struct rf_buf *buf)
 {
-    /* Without its feature, the node may still go back to a release that cannot read a format. */
-    bool skipped = control->maps.skipped_to != 0 &&
-                   (rf_maps_newest(control)->features & RF_FEATURE_REGIONS) != 0;
-    bool departed = control->calls.n_departed != 0 &&
-                    rf_map_was_recovered(rf_maps_newest(control)) &&
-                    (rf_maps_newest(control)->features & RF_FEATURE_COMPLETIONS) != 0;
+    bool skipped = control->maps.skipped_to != 0;
+    bool departed = control->calls.n_departed != 0 && rf_map_was_recovered(rf_maps_newest(control));
     bool doubts = control->witness.accepted_ms != 0 || has_rival(control) || skipped || departed;
     rf_assert(control->cluster != 0);
     rf_put_u8(buf, departed  ? STATE_FORMAT_DEPARTED
@@ -127,6 +124,23 @@ static void encode_state(const struct rf_control *control, struct rf_buf *buf)
     }
 }
 
+static struct rf_result load_map(struct rf_control *control, struct rf_slice stored)
+{
+    struct rf_result result = rf_maps_decode(control, stored, &control->maps.map);
+    if (result.rc != RF_WRONG_VERSION) {
+        return result;
+    }
+    struct rf_buf bytes = {0};
+    rf_buf_append_slice(&bytes, stored);
+    result = bytes.failed ? rf_result(RF_NO_MEMORY)
+                          : rf_map_convert(&bytes, control->config.secret_check);
+    if (rf_ok(result)) {
+        result = rf_maps_decode(control, rf_buf_slice(&bytes), &control->maps.map);
+    }
+    rf_buf_fini(&bytes);
+    return result;
+}
+
 struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state)
 {
     struct rf_reader reader = rf_reader(state);
@@ -135,13 +149,15 @@ struct rf_result rf_state_load(struct rf_control *control, struct rf_slice state
         return rf_result(RF_CORRUPT);
     }
     control->cluster = rf_get_u64(&reader);
-    struct rf_slice map = rf_get_bytes(&reader, rf_get_u32(&reader));
-    RF_TRY(rf_maps_decode(control, map, &control->maps.map));
+    RF_TRY(load_map(control, rf_get_bytes(&reader, rf_get_u32(&reader))));
     rf_maps_derive(control);
     control->maps.ranges_epoch =
         control->maps.map.epoch - 1; /* the last run may have ended before it gave them */
     control->maps.skipped_to = format == STATE_FORMAT_SKIPPED ? control->maps.map.layout : 0;
     RF_TRY(rf_agree_get_state(control, &reader));
+    if (control->agree.vote.map.size != 0) {
+        RF_TRY(rf_map_convert(&control->agree.vote.map, control->config.secret_check));
+    }
     uint32_t n = rf_get_u32(&reader);
     if (n > RF_MEMBERS_MAX) {
         return rf_result(RF_CORRUPT);

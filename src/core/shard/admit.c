@@ -32,9 +32,6 @@ static enum rf_rc refusal(const struct rf_shard *shard, const struct rf_table *t
     if (rc != RF_OK) {
         return rc;
     }
-    if (rf_op_is_conditional(op) && op->completions.size != 0 && !shard->view->has_completions) {
-        return RF_STARTING; /* the thread of the request has a newer view */
-    }
     bool refused = op->kind == RF_CLIENT_RESTORE ? rf_shard_clock(shard) != RF_CLOCK_RIGHT
                                                  : stamps && rf_shard_clock(shard) == RF_CLOCK_OFF;
     return refused ? RF_CLOCK_OFFSET : RF_OK;

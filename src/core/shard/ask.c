@@ -165,9 +165,9 @@ void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
     rf_assert(kind == RF_STORE_PREPARE || kind == RF_STORE_ACCEPT || kind == RF_STORE_RECALL);
     rf_assert(rf_op_needs_majority(&slot->op) && slot->op.idem.ballot.hlc != 0);
     struct rf_row bare = slot->op.row;
-    if (slot->op.idem.completes) {
+    if (slot->op.idem.whole) {
         bare = slot->joined.row; /* completions.h has made the message */
-    } else if (kind != RF_STORE_ACCEPT || !slot->op.idem.whole) {
+    } else {
         bare.value = rf_slice(NULL, 0);
     }
     if (kind == RF_STORE_PREPARE && slot->as.keyed.settles) {

@@ -65,7 +65,7 @@ static bool end_message(struct rf_buf *message, struct rf_slot *slot, struct rf_
     return true;
 }
 
-bool rf_completions_ask(struct rf_slot *slot, const uint8_t *other)
+bool rf_completions_ask(struct rf_slot *slot)
 {
     struct rf_buf message = {0};
     struct names  own;
@@ -73,9 +73,6 @@ bool rf_completions_ask(struct rf_slot *slot, const uint8_t *other)
     begin_message(&message, slot);
     for (uint32_t i = 0; i < own.n; i++) {
         rf_buf_append(&message, own.list[i], RF_IDEM_HASH);
-    }
-    if (other != NULL) {
-        rf_buf_append(&message, other, RF_IDEM_HASH);
     }
     return end_message(&message, slot, slot->op.row.version, 0);
 }

@@ -6,8 +6,8 @@
 #include "core/shard/slots.h"
 #include "format/completion.h"
 
-/* Makes the PREPARE, which names the completions of the write's requests. False: no memory. @param other one more name, or NULL */
-bool rf_completions_ask(struct rf_slot *slot, const uint8_t *other);
+/* Makes the PREPARE, which names the completions of the write's requests. False: no memory. */
+bool rf_completions_ask(struct rf_slot *slot);
 /* After a majority of promises: the decided completions of the write's requests, as the value of a row. False: no memory. */
 bool rf_completions_gather(const struct rf_slot *slot, struct rf_row *ret_found);
 /* Must the completions of the last proposal be decided before this write can be proposed? */

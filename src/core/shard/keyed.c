@@ -12,8 +12,8 @@
  *
  * A conditional write takes the same way. What is agreed upon is the item's next row. All conditional
  * writes of an item take part in one agreement, and rows up to the version that the client expects do not count. Records
- * contain the whole row, so that the others can complete the winner's write before they answer. Where the next write takes the
- * place of that record, the row is stored with a receipt, which says which version it has followed. The record also
+ * contain the whole row, so that the others can complete the winner's write before they answer. The next write takes the
+ * place of that record, so the row is stored with a receipt, which says which version it has followed. The record also
  * carries the outcomes of requests with idempotency keys (completions.md). */
 #include "core/shard/ask.h"
 #include "core/shard/completions.h"
@@ -91,37 +91,20 @@ static void ask_spares(struct rf_shard *shard, struct rf_slot *slot)
     }
 }
 
-/* All conditional writes of an item take part in one agreement. But in a cluster without completions, those that replace an item
- * without a time to live have one for each version. */
-static bool has_own_agreement(const struct rf_slot *slot)
-{
-    return slot->op.lasts && !slot->view->has_completions;
-}
-
-static void name_agreement(const struct rf_slot *slot, bool is_own, uint8_t ret_name[RF_IDEM_HASH])
-{
-    const struct rf_client_op *op = &slot->op;
-    uint8_t                    facts[3 * 8 + RF_KEY_MAX];
-    struct rf_version          place = is_own ? op->expects : (struct rf_version){0, 0};
-    rf_assert(op->row.key.size <= RF_KEY_MAX && op->timestamp_ms == 0);
-    rf_store_le(facts, slot->table->id, 8);
-    rf_store_le(facts + 8, place.hlc, 8);
-    rf_store_le(facts + 16, place.writer, 8);
-    memcpy(facts + 24, op->row.key.data, op->row.key.size);
-    rf_hash128(rf_slice(facts, 24 + op->row.key.size), ~slot->view->ring->seed, ret_name);
-}
-
-/* In place of a hash of the request, the record names the version that the row follows. */
-static void name_condition(struct rf_slot *slot, bool first)
+/* All conditional writes of an item take part in one agreement, which is named by table and key. In place of a hash of the request,
+ * its record names the version that the row follows. */
+static void name_condition(struct rf_slot *slot)
 {
     struct rf_client_op *op = &slot->op;
-    name_agreement(slot, has_own_agreement(slot), op->idem.hash);
+    uint8_t              facts[3 * 8 + RF_KEY_MAX];
+    rf_assert(op->row.key.size <= RF_KEY_MAX && op->timestamp_ms == 0);
+    rf_store_le(facts, slot->table->id, 8);
+    memset(facts + 8, 0, 16);
+    memcpy(facts + 24, op->row.key.data, op->row.key.size);
+    rf_hash128(rf_slice(facts, 24 + op->row.key.size), ~slot->view->ring->seed, op->idem.hash);
     op->idem.whole = true;
-    op->idem.completes = slot->view->has_completions;
-    if (first || op->idem.completes) { /* else the slot may have the row of another client */
-        rf_store_le(op->idem.body, op->expects.hlc, 8);
-        rf_store_le(op->idem.body + 8, op->expects.writer, 8);
-    }
+    rf_store_le(op->idem.body, op->expects.hlc, 8);
+    rf_store_le(op->idem.body + 8, op->expects.writer, 8);
 }
 
 /* Must the coordinator find out whether the client's row has won? */
@@ -140,12 +123,12 @@ static void name_receipt(struct rf_slot *slot, struct rf_version followed)
 {
     struct rf_idem *idem = &slot->op.idem;
     uint8_t         facts[RF_IDEM_HASH + 2 * 8];
-    rf_assert(rf_op_is_conditional(&slot->op) && !has_own_agreement(slot) && idem->whole);
+    rf_assert(rf_op_is_conditional(&slot->op) && idem->whole);
     memcpy(facts, idem->hash, RF_IDEM_HASH);
     rf_store_le(facts + RF_IDEM_HASH, followed.hlc, 8);
     rf_store_le(facts + RF_IDEM_HASH + 8, followed.writer, 8);
     rf_hash128(rf_slice(facts, sizeof(facts)), ~slot->view->ring->seed, idem->hash);
-    idem->whole = idem->completes = false;
+    idem->whole = false;
 }
 
 /* Does this PREPARE only look for a receipt? */
@@ -160,31 +143,21 @@ static uint64_t requests_over_ms(const struct rf_shard *shard, uint64_t begun_ms
     return begun_ms + 2 * shard->config.request_timeout_us / 1000 + shard->config.max_ahead_ms;
 }
 
-/* Until when replicas remember the agreement. The record of a version's own agreement contains a whole row. Only
- * requests that are under way ask for it, since all later ones expect a newer version. What is written after its end must have a
- * higher version, also when this one is ahead of the clock. A receipt is needed as briefly. */
+/* Until when replicas remember the agreement. A receipt is kept only briefly, because only requests that are under way ask for it.
+ * What is written after its end must have a higher version, also when this one is ahead of the clock. */
 static uint64_t remembered_until_ms(const struct rf_shard *shard, const struct rf_slot *slot)
 {
     uint64_t ballot_ms = rf_hlc_ms(slot->as.keyed.stamp.hlc);
     uint64_t version_ms = rf_hlc_ms(slot->op.row.version.hlc);
     uint64_t longest_ms = ballot_ms + rf_idem_window_ms(shard, slot->table);
     uint64_t over_ms = requests_over_ms(shard, version_ms > ballot_ms ? version_ms : ballot_ms);
-    return (has_own_agreement(slot) || inquires(slot)) && over_ms < longest_ms ? over_ms
-                                                                               : longest_ms;
+    return inquires(slot) && over_ms < longest_ms ? over_ms : longest_ms;
 }
 
 static void fail(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc)
 {
     rf_slot_reply(shard, slot, rc, NULL);
     rf_slot_release(shard, slot);
-}
-
-/* A row may have been accepted in the version's own agreement just before the cluster got completions. False: no memory. */
-static bool name_recalled(struct rf_slot *slot)
-{
-    uint8_t own[RF_IDEM_HASH];
-    name_agreement(slot, true, own);
-    return rf_completions_ask(slot, slot->op.lasts ? own : NULL);
 }
 
 static void start(struct rf_shard *shard, struct rf_slot *slot)
@@ -203,9 +176,9 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
     /* A further try first asks whether the expected version has been followed. That overtakes nobody who works on the next one. */
     bool after_try = idem->whole;
     if (rf_op_is_conditional(&slot->op)) {
-        name_condition(slot, first);
+        name_condition(slot);
     }
-    if (after_try && !has_own_agreement(slot)) {
+    if (after_try) {
         name_receipt(slot, slot->op.expects);
     }
     if (keyed->newest_hlc < slot->op.expects.hlc) {
@@ -235,15 +208,15 @@ static void start(struct rf_shard *shard, struct rf_slot *slot)
                  : rf_op_is_conditional(&slot->op) ? slot->op.row.version
                                                    : keyed->stamp,
         .proposed = keyed->proposed,
-        .settles = idem->completes && keyed->is_passed && must_know(slot),
-        .is_passed = keyed->is_passed && inquires(slot) && slot->view->has_completions,
+        .settles = idem->whole && keyed->is_passed && must_know(slot),
+        .is_passed = keyed->is_passed && inquires(slot),
         .checked_hlc = keyed->checked_hlc,
         .decided_hash = keyed->decided_hash,
     };
     slot->acks = (struct rf_counts){{0, 0}};
     /* By a former request with the key, perhaps. */
     slot->may_apply = !rf_op_is_conditional(&slot->op) || keyed->proposed;
-    if (idem->completes && !name_recalled(slot)) {
+    if (idem->whole && !rf_completions_ask(slot)) {
         fail(shard, slot, RF_NO_MEMORY);
     } else if (!first || !ask_majority(shard, slot)) {
         ask_all(shard, slot, RF_STORE_PREPARE);
@@ -383,7 +356,7 @@ static void decided(struct rf_shard *shard, struct rf_slot *slot)
         rf_update_agreed(shard, slot);
         return;
     }
-    if (op->idem.completes && !rf_completions_decided(slot)) { /* there is no row to store */
+    if (op->idem.whole && !rf_completions_decided(slot)) { /* there is no row to store */
         if (slot->as.keyed.settles) {
             fail(shard, slot,
                  RF_PRECONDITION_FAILED); /* nobody can take the client's row up any more */
@@ -397,7 +370,7 @@ static void decided(struct rf_shard *shard, struct rf_slot *slot)
     if (!rf_op_is_conditional(op)) {
         /* A majority has the record. Without it, the row costs a replica no further look-up. */
         op->idem = (struct rf_idem){0};
-    } else if (!has_own_agreement(slot)) {
+    } else {
         name_receipt(slot, followed_by(op->idem.body));
         op->idem.until_ms = remembered_until_ms(shard, slot);
     }
@@ -421,37 +394,6 @@ static bool is_own(const struct rf_slot *slot)
     const struct rf_keyed *keyed = &slot->as.keyed;
     return keyed->seen.ballot.writer == slot->op.idem.ballot.writer &&
            keyed->seen.ballot.hlc >= keyed->first.hlc;
-}
-
-/* Takes the row of the record in place of the one that the slot has. False: there is no memory, or no such row. */
-static bool take_row(struct rf_slot *slot)
-{
-    struct rf_client_op   *op = &slot->op;
-    const struct rf_keyed *keyed = &slot->as.keyed;
-    struct rf_row          row = {0};
-    rf_assert(rf_op_is_conditional(op) && !slot->storing);
-    if (rf_ballot_compare(keyed->seen.version, op->row.version) == 0) {
-        return true;
-    }
-    if (!rf_idem_record_row(&slot->joined.row, &row)) {
-        return false;
-    }
-    struct rf_blob *blob = rf_blob_new(op->row.key.size + row.value.size);
-    if (blob == NULL) {
-        return false;
-    }
-    memcpy(blob->data, op->row.key.data, op->row.key.size);
-    if (row.value.size != 0) {
-        memcpy(blob->data + op->row.key.size, row.value.data, row.value.size);
-    }
-    row.key = rf_slice(blob->data, op->row.key.size);
-    row.value = rf_slice(blob->data + row.key.size, row.value.size);
-    row.blob = blob;
-    rf_blob_drop(op->row.blob);
-    op->row = row;
-    memcpy(op->idem.body, keyed->seen.body, RF_IDEM_HASH);
-    slot->yields = rf_ballot_compare(row.version, keyed->first) != 0;
-    return true;
 }
 
 /* Has a majority promised, in an earlier try too, although the record follows a newer row than the client's read? One round proves
@@ -486,7 +428,7 @@ static void yield(struct rf_shard *shard, struct rf_slot *slot)
     } else if (rf_shard_is_too_old(shard, slot->table, keyed->seen.version.hlc)) {
         /* Rivals have renewed its record during a long outage. Only this node's store would take the row now, and repair would not spread it. */
         fail(shard, slot, RF_REPLICA_TIMEOUT);
-    } else if (slot->op.idem.completes ? !rf_completions_adopt(slot) : !take_row(slot)) {
+    } else if (!rf_completions_adopt(slot)) {
         fail(shard, slot, keyed->proposed ? RF_REPLICA_TIMEOUT : RF_PRECONDITION_FAILED);
     } else {
         accept_version(shard, slot);
@@ -554,7 +496,7 @@ static void end_completed(struct rf_shard *shard, struct rf_slot *slot, const st
     rf_slot_release(shard, slot);
 }
 
-/* As `choose`, in a cluster with completions. */
+/* A majority has promised for a conditional write. */
 static void choose_proposal(struct rf_shard *shard, struct rf_slot *slot)
 {
     const struct rf_keyed *keyed = &slot->as.keyed;
@@ -590,18 +532,13 @@ static void choose(struct rf_shard *shard, struct rf_slot *slot)
 {
     const struct rf_keyed *keyed = &slot->as.keyed;
     struct rf_row         *row = &slot->op.row;
-    rf_assert(rf_reach(keyed->promises, majority(slot)));
-    if (keyed->seen.ballot.hlc == 0 ||
-        (rf_op_is_conditional(&slot->op) && keyed->seen.version.hlc <= slot->op.expects.hlc)) {
+    rf_assert(rf_reach(keyed->promises, majority(slot)) && !rf_op_is_conditional(&slot->op));
+    if (keyed->seen.ballot.hlc == 0) {
         slot->replayed = false;
         if (slot->table->performs_once) {
             row->version.writer = choose_performer(shard, slot);
         }
         accept_version(shard, slot);
-        return;
-    }
-    if (rf_op_is_conditional(&slot->op)) {
-        yield(shard, slot);
         return;
     }
     if (memcmp(keyed->seen.body, slot->op.idem.body, RF_IDEM_HASH) != 0 &&
@@ -683,7 +620,7 @@ static void advance(struct rf_shard *shard, struct rf_slot *slot)
     if (keyed->round == RF_ROUND_PREPARING) {
         struct rf_counts answers = rf_sum(keyed->promises, keyed->refusals);
         if (rf_reach(keyed->promises, quorum)) {
-            (slot->op.idem.completes ? choose_proposal : choose)(shard, slot);
+            (slot->op.idem.whole ? choose_proposal : choose)(shard, slot);
         } else if (keyed->is_passed && !must_know(slot) && rf_reach(answers, quorum)) {
             fail(shard, slot, RF_PRECONDITION_FAILED);
         } else if (refused && rf_reach(answers, quorum)) {
@@ -714,42 +651,22 @@ static void keep_record(struct rf_slot *slot, const struct rf_row *row)
     slot->joined.row = *row;
 }
 
-/* Ballots of different agreements say nothing about each other. Before the cluster had completions, the version's own agreement went on
- * where the common one had ended. */
-static int compare_records(const struct rf_slot *slot, const struct rf_row *a,
-                           const struct rf_row *b)
-{
-    const struct rf_row *records[2] = {a, b};
-    int                  ranks[2];
-    for (uint32_t i = 0; i < 2; i++) {
-        bool is_common = rf_slice_eq(records[i]->key, rf_slice(slot->op.idem.hash, RF_IDEM_HASH));
-        ranks[i] = rf_idem_record_completes(records[i]) ? 2 : !is_common;
-    }
-    return ranks[0] != ranks[1] ? ranks[0] - ranks[1] : rf_ballot_compare(a->version, b->version);
-}
-
-/* With completions, a promise brings a list of records. Keeps the list, and returns the newest record of an agreement in it. */
+/* The promise for a conditional write brings a list of records. Keeps the list, and returns the record of the agreement in it. */
 static struct rf_row keep_recalled(const struct rf_slot *slot, struct rf_replica *replica,
                                    const struct rf_row *answer)
 {
     struct rf_slice list = answer->value;
-    struct rf_row   newest = {0};
-    uint8_t         own[RF_IDEM_HASH];
-    name_agreement(slot, true, own);
     rf_blob_take(answer->blob);
     rf_blob_drop(replica->row.blob);
     replica->row = *answer;
     replica->distrusted = replica->distrusted || !rf_completions_check(list);
     for (struct rf_row record; rf_completions_next(&list, &record);) {
-        bool is_agreement = memcmp(record.key.data, slot->op.idem.hash, RF_IDEM_HASH) == 0 ||
-                            memcmp(record.key.data, own, RF_IDEM_HASH) == 0;
-        if (is_agreement &&
-            (!rf_row_exists(&newest) || compare_records(slot, &record, &newest) > 0)) {
-            newest = record;
-            newest.blob = answer->blob;
+        if (memcmp(record.key.data, slot->op.idem.hash, RF_IDEM_HASH) == 0) {
+            record.blob = answer->blob;
+            return record;
         }
     }
-    return newest;
+    return (struct rf_row){0};
 }
 
 static void note_promise(struct rf_slot *slot, struct rf_replica *replica, const struct rf_row *row)
@@ -764,9 +681,6 @@ static void note_promise(struct rf_slot *slot, struct rf_replica *replica, const
     rf_count(&keyed->promises, replica);
     rf_assert(rf_reach(slot->size, keyed->promises));
     int order = seen ? rf_ballot_compare(record.ballot, keyed->seen.ballot) : -1;
-    if (seen && slot->op.idem.completes && keyed->seen.ballot.hlc != 0) {
-        order = compare_records(slot, row, &slot->joined.row);
-    }
     if (order > 0) {
         keyed->seen = record;
     }
@@ -797,7 +711,7 @@ static void note_prepared(struct rf_slot *slot, struct rf_replica *replica,
         replica->state = RF_REPLICA_OK;
         replica->status = (uint8_t)answer->status;
         struct rf_row record =
-            slot->op.idem.completes ? keep_recalled(slot, replica, &answer->row) : answer->row;
+            slot->op.idem.whole ? keep_recalled(slot, replica, &answer->row) : answer->row;
         if (is_outdated_receipt(slot, &record)) {
             replica->status = RF_STORE_PROMISED;
             record = (struct rf_row){0};

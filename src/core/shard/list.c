@@ -164,7 +164,6 @@ struct source {
     struct rf_slice          rest;
     struct rf_row            row; /* the next one; no version: there is none */
     struct place             at;
-    uint8_t                  room[RF_SUMMARY_ROOM];
 };
 
 struct merge {
@@ -174,16 +173,12 @@ struct merge {
     struct rf_buf   rows;
 };
 
-/* Earlier releases send whole rows in place of summaries. */
 static void next_row(const struct rf_slot *slot, struct source *source)
 {
     struct rf_row *row = &source->row;
     if (source->rest.size == 0 || !rf_ok(rf_row_decode(&source->rest, row))) {
         *row = (struct rf_row){0};
         return;
-    }
-    if (slot->op.list.page.summaries && !source->replica->digest) {
-        *row = rf_row_summary(row, source->room);
     }
     source->at.key = row->key;
     source->at.token = token_of(slot, row->key);
@@ -229,9 +224,6 @@ static enum rf_rc take_key(const struct rf_shard *shard, struct merge *merge, st
     struct rf_row    joined = {0};
     struct rf_owners owners = {0};
     enum rf_rc       rc = RF_OK;
-    if (!rf_slice_starts_with(at.key, slot->op.list.prefix)) {
-        return RF_OK; /* earlier releases do not filter */
-    }
     if (is_wide(slot)) {
         (void)find_range(slot, at.token, &owners);
     }
@@ -810,7 +802,6 @@ static void on_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_re
     replica->row = answer->row;
     replica->row.value = rows;
     replica->digest_bytes = answer->digest_bytes;
-    replica->digest = answer->digest || replica->node == shard->config.node;
     replica->more = answer->more;
     replica->end_token = answer->token;
     advance(shard, slot);

@@ -580,8 +580,6 @@ static void take_option(const struct rf_option *option, const struct rf_tree *en
     if (text == NULL || !rf_ok(rf_setting_parse(&row, text, "", options, why))) {
         rf_problem_at(problems, document, entry->line, entry->column, "%s.%s: %s", plugin_name,
                       option->name, why);
-    } else if (rf_setting_is_new_form(&row, text)) {
-        rf_problems_new_form(problems, entry->line);
     }
 }
 

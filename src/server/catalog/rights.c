@@ -9,7 +9,6 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "io/clock.h"
-#include "ring/features.h"
 #include "ring/map_rights.h"
 
 /* ---- Both sources ------------------------------------------------------------------------- */
@@ -327,17 +326,6 @@ enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *fil
         return check_activation(map, file, right->name, ret_why);
     }
     return removes ? RF_OK : check_offer(map, right, ret_why);
-}
-
-uint32_t rf_rights_features(const struct rf_map_entry *right)
-{
-    const char    *active = name_of(right->name, RF_RIGHT_INACTIVE);
-    const char    *name = name_of(active == NULL ? right->name : active, RF_RIGHTS_ROLE);
-    struct rf_role role;
-    char           why[256];
-    bool           is_role = name != NULL && right->definition.size != 0 &&
-                   rf_rights_parse(name, right->definition, &role, why) == RF_OK;
-    return is_role && (role.may & RF_MAY_BACKUP) != 0 ? RF_FEATURE_BACKUP : 0;
 }
 
 /* ---- A new map ---------------------------------------------------------------------------- */

@@ -37,8 +37,6 @@ bool rf_inactive_next(const struct rf_auth *auth, size_t *offset, struct rf_inac
  * Thread: any. */
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
                            const struct rf_map_entry *right, char ret_why[320]);
-/* The features (ring/features.h) that a role or token needs. Thread: any. */
-uint32_t rf_rights_features(const struct rf_map_entry *right);
 /* Reads the text of a role. RF_OK; else RF_INVALID_VALUE or RF_NO_MEMORY with a sentence. Thread: any. */
 enum rf_rc rf_rights_parse(const char *name, struct rf_slice text, struct rf_role *ret_role,
                            char ret_why[256]);

@@ -5,7 +5,6 @@
 #include "config/fixed.h"
 #include "config/hook_config.h"
 #include "plugins/load/check.h"
-#include "ring/features.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/engines.h"
 #include "server/catalog/tables.h"
@@ -128,14 +127,6 @@ static struct rf_server_table *try_table(struct rf_catalog            *catalog,
     return made;
 }
 
-uint32_t rf_table_features(const struct rf_catalog *catalog, const struct rf_table_def *def)
-{
-    const struct rf_server_table *before = rf_catalog_find(catalog, def->config.table);
-    bool                          changes = before != NULL && before->config.n != 0 &&
-                   strcmp(before->config.conflict.plugin, def->config.conflict.plugin) != 0;
-    return def->features | (changes ? RF_FEATURE_UPDATES : 0);
-}
-
 bool rf_table_changes_plugins(const struct rf_catalog *catalog, const struct rf_table_def *def)
 {
     const struct rf_table_config *is = &def->config;
@@ -156,16 +147,6 @@ bool rf_table_can_serve(struct rf_catalog *catalog, struct rf_table_def *def, ch
         made != NULL && ret_why[0] == 0 && !rf_engines_refuse(catalog, before, made, ret_why);
     rf_server_table_drop(made);
     return can;
-}
-
-uint32_t rf_table_new_form(const struct rf_catalog *catalog, const struct rf_table_def *def)
-{
-    struct rf_problems problems = {.new_form_line = def->problems.new_form_line};
-    /* Only its plugin knows whether an option is a size or a text. */
-    rf_plugins_check(catalog->config->plugins.dir, &def->file, NULL, &problems);
-    uint32_t line = problems.new_form_line;
-    rf_problems_fini(&problems);
-    return line;
 }
 
 /* The entry for RF_TOPOLOGY_RESHAPE, which also has the definition in use. All zero without memory. */
@@ -194,6 +175,9 @@ enum rf_rc rf_table_check(struct rf_catalog *catalog, const struct rf_map_entry 
     }
     if (made->problem[0] == 0 && made->view.name[0] != 0 && strcmp(made->view.name, name) != 0) {
         snprintf(ret_why, 320, "the definition is that of a table '%s'", made->view.name);
+    } else if (def->config.names_sloppy && !def->is_restoring &&
+               (before == NULL || !before->config.names_sloppy)) {
+        snprintf(ret_why, 320, RF_SLOPPY_IS_GONE);
     } else {
         rc = check_table(before, made, ret_why);
     }

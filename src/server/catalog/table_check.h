@@ -16,9 +16,5 @@ enum rf_rc rf_table_check(struct rf_catalog *catalog, const struct rf_map_entry 
 bool rf_table_changes_plugins(const struct rf_catalog *catalog, const struct rf_table_def *def);
 /* Has this node all plugins of a definition that another member has checked, and may it run them? */
 bool rf_table_can_serve(struct rf_catalog *catalog, struct rf_table_def *def, char ret_why[320]);
-/* The first line of a valid definition that release 0.1 cannot read; 0: it reads all. */
-uint32_t rf_table_new_form(const struct rf_catalog *catalog, const struct rf_table_def *def);
-/* What all members need before the table gets this definition: ring/features.h. */
-uint32_t rf_table_features(const struct rf_catalog *catalog, const struct rf_table_def *def);
 
 #endif

@@ -4,24 +4,18 @@
 
 #include "base/mem.h"
 #include "ring/features.h"
-#include "format/sst.h"
 
-/* The settings that release 0.1.0 did not have. Naming one needs its feature, whatever the value. */
+/* The settings that release 0.4.0 did not have. Naming one needs its feature, whatever the value. */
 static const struct {
     const char *path; /* of the setting, or of its section */
     uint32_t    feature;
 } later_settings[] = {
-    {"storage", RF_FEATURE_ENGINES},
-    {"key_groups", RF_FEATURE_KEY_GROUPS},
-    {"restoring", RF_FEATURE_BACKUP},
     {"restored_from", RF_FEATURE_RESTORED_FROM},
-    {"replication.regions", RF_FEATURE_REGIONS},
-    {"replication.quorum", RF_FEATURE_REGIONS},
 };
 
 static uint32_t features_of(const struct rf_table_def *def)
 {
-    uint32_t features = def->config.compression == RF_SST_ZSTD ? RF_FEATURE_ZSTD : 0;
+    uint32_t features = 0;
     for (size_t i = 0; i < sizeof(later_settings) / sizeof(later_settings[0]); i++) {
         if (rf_tree_find(&def->document, later_settings[i].path) != NULL) {
             features |= later_settings[i].feature;

@@ -147,7 +147,7 @@ static bool has_right_secret(struct rf_control_host *host)
 {
     const struct rf_map *map = rf_control_map(host->control);
     bool                 right =
-        map->features == 0 || map->secret == rf_fixed_secret_check(host->base.server->hash_secret);
+        map->epoch == 0 || map->secret == rf_fixed_secret_check(host->base.server->hash_secret);
     if (!right) {
         log_refusal(host, "the cluster's rows were placed with another hash secret: set "
                           "cluster.hash_secret_file back, and restart the node");
@@ -829,6 +829,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
         snprintf(ret_why, 256, "the stored cluster state cannot be used: %s", rf_rc_text(made.rc));
         return made;
     }
+    atomic_store(&server->features, rf_control_map(host->control)->features); /* before any link */
     rf_stop_open(host);
     uv_timer_init(&host->base.loop.uv, &host->watch_timer);
     host->watch_timer.data = host;

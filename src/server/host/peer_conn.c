@@ -33,17 +33,17 @@ static bool is_member(const struct rf_link *link)
 
 static void on_ready(struct rf_conn *conn)
 {
-    struct rf_link *link = rf_conn_user(conn);
+    struct rf_link         *link = rf_conn_user(conn);
+    const struct rf_server *server = link->host->base.server;
     link->conn = conn;
-    rf_conn_give_up_after(conn, (uint32_t)link->host->base.server->config.cluster.dead_after_ms,
-                          !link->dialed);
+    rf_conn_give_up_after(conn, (uint32_t)server->config.cluster.dead_after_ms, !link->dialed);
     if (!rf_link_check_certificate(link)) {
         return;
     }
     if (link->dialed || !rf_tls_is_http(rf_conn_ssl(conn))) {
         rf_conn_gather(conn);
-        rf_link_send_hello(link);
-    } else if (is_member(link) && link->host->base.server->client_ops->adopt(link->host, conn)) {
+        rf_link_put_hello(conn, &server->config, rf_db_node(server->db));
+    } else if (is_member(link) && server->client_ops->adopt(link->host, conn)) {
         rf_link_free(link);
     } else {
         rf_link_refuse(link, "it sends requests of clients, and is no member, or this node stops");
@@ -169,6 +169,8 @@ void rf_links_sweep(struct rf_shard_host *host)
         } else if (up && !rf_link_owns_id(link, link->node)) {
             rf_link_refuse(link,
                            RF_FOREIGN_ID); /* the link came up before the member was known here */
+        } else if (up && rf_link_is_outdated(link)) {
+            rf_link_refuse(link, RF_OUTDATED);
         } else if (link != NULL && link->conn != NULL) {
             rf_conn_trim(link->conn); /* a busy link allocates its buffers again */
         }

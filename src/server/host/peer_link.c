@@ -138,18 +138,18 @@ static bool is_cut(const struct rf_link *link)
 
 /* ---- Hello -------------------------------------------------------------------------------- */
 
-void rf_link_send_hello(struct rf_link *link)
+void rf_link_put_hello(struct rf_conn *conn, const struct rf_node_config *config, uint64_t node)
 {
-    struct rf_server *server = link->host->base.server;
-    struct rf_buf     body = {0};
+    struct rf_buf body = {0};
     rf_hello_encode(&body, &(struct rf_hello){
                                .speaks = rf_wire_versions,
-                               .node = rf_db_node(server->db),
-                               .name = rf_slice_str(server->config.node.name),
-                               .cluster = rf_slice_str(server->config.cluster.name),
+                               .node = node,
+                               .name = rf_slice_str(config->node.name),
+                               .cluster = rf_slice_str(config->cluster.name),
+                               .features = rf_features_announced(),
                            });
     struct rf_message hello = {.kind = RF_MSG_HELLO, .body = rf_buf_slice(&body)};
-    rf_message_encode(rf_conn_out(link->conn), &hello);
+    rf_message_encode(rf_conn_out(conn), &hello);
     rf_buf_fini(&body);
 }
 
@@ -168,6 +168,17 @@ bool rf_link_owns_id(const struct rf_link *link, uint64_t node)
     const struct rf_view *view = rf_shard_view(link->host->shard);
     uint16_t              member = view == NULL ? RF_NO_MEMBER : rf_ring_by_node(view->ring, node);
     return member == RF_NO_MEMBER || strcmp(view->ring->members[member].name, link->name) == 0;
+}
+
+/* Does the other side lack a feature that the map records? A node that is no member may still connect, to be told why it is not
+ * admitted. A hello without features counts as one of 0.4.0: a cluster with older members has a converted map (ring/map_convert.h). */
+bool rf_link_is_outdated(const struct rf_link *link)
+{
+    const struct rf_view *view = rf_shard_view(link->host->shard);
+    uint32_t              needed = atomic_load(&link->host->base.server->features);
+    return (needed & ~(link->features | RF_BASE_FEATURES)) != 0 &&
+           (link->dialed || view == NULL ||
+            rf_ring_by_node(view->ring, link->node) != RF_NO_MEMBER);
 }
 
 /* Checks that the certificate names a node of this cluster, and is still trusted. Otherwise refuses the link, before any frame is read. */
@@ -295,13 +306,19 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
         return;
     }
     if (!rf_ok(rf_hello_decode(message->body, &hello))) {
-        rf_link_refuse(link, "its hello is damaged");
+        rf_link_refuse(
+            link, "its hello is damaged, or it runs a release older than 0.4.0. " RF_UPGRADE_PATHS);
         return;
     }
     if (!check_hello(link, &hello)) {
         return;
     }
     link->node = hello.node;
+    link->features = hello.features;
+    if (rf_link_is_outdated(link)) {
+        rf_link_refuse(link, RF_OUTDATED);
+        return;
+    }
     link->state = LINK_UP;
     link->failures = 0;
     link->attempt = 0;

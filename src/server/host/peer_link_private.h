@@ -6,6 +6,8 @@
 #include "server/host/shard_host.h"
 
 #define RF_FOREIGN_ID "it speaks with the node id of another member"
+#define RF_OUTDATED                                                                                \
+    "it runs an earlier release than this cluster needs: upgrade it. " RF_UPGRADE_PATHS
 
 enum link_state { LINK_IDLE, LINK_QUEUED, LINK_DIALING, LINK_UP };
 
@@ -21,6 +23,7 @@ struct rf_link {
     bool                  was_seen;    /* its peer has shown life since the last dial began */
     bool                  main_is_up;  /* of a side link */
     uint32_t              slot;
+    uint32_t              features; /* of its hello */
     uint64_t      node;    /* dialed: the node that was asked for; accepted: the one of its hello */
     const char   *address; /* dialed by address (first contact), else NULL */
     char          name[64];   /* of the other side, from its certificate */
@@ -50,7 +53,9 @@ void            rf_link_report_side_broken(struct rf_link *link);
 void            rf_link_refuse(struct rf_link *link, const char *why);
 bool            rf_link_owns_id(const struct rf_link *link, uint64_t node);
 bool            rf_link_check_certificate(struct rf_link *link);
-void            rf_link_send_hello(struct rf_link *link);
+bool            rf_link_is_outdated(const struct rf_link *link);
+/* @param node the id under which this node speaks */
+void rf_link_put_hello(struct rf_conn *conn, const struct rf_node_config *config, uint64_t node);
 /* The on_data of its connection. */
 size_t rf_link_receive(struct rf_conn *conn, struct rf_slice bytes);
 

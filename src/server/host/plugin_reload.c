@@ -8,7 +8,6 @@
 #include "core/control/gossip/member_pool.h"
 #include "core/request_id.h"
 #include "io/clock.h"
-#include "ring/features.h"
 #include "server/catalog/placements.h"
 #include "server/catalog/trial.h"
 #include "server/catalog/versions.h"
@@ -300,15 +299,8 @@ static void check_here(struct rf_control_host *host, struct rf_plugin_reload *re
     struct rf_reload_node *self = &reload->nodes[0];
     self->answer = try_file(host, reload->plugin, &trial);
     bool places = self->answer.rc == RF_OK && trial.plugin->notes.note.kind == RF_KIND_PLACEMENT;
-    const char *earlier =
-        reload->this_node ? NULL : rf_control_lacks(host->control, RF_FEATURE_RELOAD, true);
     if (self->answer.rc != RF_OK) {
         refuse(reload, self->answer.rc, "%s: %s", self->name, self->answer.why);
-    } else if (earlier != NULL) {
-        refuse(
-            reload, RF_CONFLICT,
-            "%s runs an earlier release, or has not named its release yet: upgrade it first, or reload each of the others with --this-node",
-            earlier);
     } else if (reload->commits && reload->committed_hash != self->answer.content_hash) {
         refuse(reload, RF_CONFLICT,
                "the plan was made for another file than %s has now: ask for a new plan",

@@ -8,9 +8,8 @@
 #include "server/host/control_host.h"
 #include "server/host/shard_host.h"
 
-/* A copy is the name of the member that is waited for, u32 features of the map, then u64 node and u32 release of each member. */
+/* A copy is the name of the member that is waited for, then u64 node and u32 release of each member. */
 #define NAME_SIZE (RF_NAME_MAX + 1u)
-#define HEAD_SIZE (NAME_SIZE + 4u)
 #define ENTRY_SIZE 12u
 
 uint32_t rf_own_release(void)
@@ -43,15 +42,14 @@ static void release(struct rf_task *task)
 static struct rf_blob *make_copy(const struct rf_control *control)
 {
     uint32_t        n = rf_control_n_members(control);
-    const char     *lacking = rf_control_lacks(control, RF_FEATURES, false);
-    struct rf_blob *copy = rf_blob_new(HEAD_SIZE + (size_t)n * ENTRY_SIZE);
+    const char     *lacking = rf_control_lacks(control, RF_FEATURES);
+    struct rf_blob *copy = rf_blob_new(NAME_SIZE + (size_t)n * ENTRY_SIZE);
     if (copy == NULL) {
         return NULL;
     }
     snprintf((char *)copy->data, NAME_SIZE, "%s", lacking == NULL ? "" : lacking);
-    rf_store_le(copy->data + NAME_SIZE, rf_control_map(control)->features, 4);
     for (uint32_t i = 0; i < n; i++) {
-        uint8_t *entry = copy->data + HEAD_SIZE + (size_t)i * ENTRY_SIZE;
+        uint8_t *entry = copy->data + NAME_SIZE + (size_t)i * ENTRY_SIZE;
         rf_store_le(entry, rf_control_member(control, i)->node, 8);
         rf_store_le(entry + 8, rf_control_release(control, i), 4);
     }
@@ -60,6 +58,7 @@ static struct rf_blob *make_copy(const struct rf_control *control)
 
 void rf_releases_publish(struct rf_control_host *host)
 {
+    atomic_store(&host->base.server->features, rf_control_map(host->control)->features);
     uint64_t news =
         rf_control_stats(host->control).releases_learned + rf_control_map(host->control)->epoch;
     struct rf_blob *copy = news == host->release_news ? NULL : make_copy(host->control);
@@ -81,7 +80,7 @@ void rf_releases_publish(struct rf_control_host *host)
 
 bool rf_releases_find(const struct rf_blob *releases, uint64_t node, char ret_text[RF_RELEASE_TEXT])
 {
-    for (size_t at = HEAD_SIZE; releases != NULL && at < releases->size; at += ENTRY_SIZE) {
+    for (size_t at = NAME_SIZE; releases != NULL && at < releases->size; at += ENTRY_SIZE) {
         unsigned release = (unsigned)rf_load_le(releases->data + at + 8, 4);
         if (rf_load_le(releases->data + at, 8) == node && release != 0) {
             snprintf(ret_text, RF_RELEASE_TEXT, "%u.%u.%u", release >> 16, release >> 8 & 0xff,
@@ -97,16 +96,10 @@ const char *rf_releases_waited_for(const struct rf_blob *releases)
     return releases == NULL || releases->data[0] == 0 ? NULL : (const char *)releases->data;
 }
 
-bool rf_releases_have(const struct rf_blob *releases, uint32_t feature)
-{
-    return releases != NULL && (rf_load_le(releases->data + NAME_SIZE, 4) & feature) != 0;
-}
-
 bool rf_releases_lack(const struct rf_control_host *host, uint32_t features, char ret_why[320])
 {
     for (uint32_t bit = 1; bit != 0; bit <<= 1) {
-        const char *member =
-            (features & bit) == 0 ? NULL : rf_control_lacks(host->control, bit, false);
+        const char *member = (features & bit) == 0 ? NULL : rf_control_lacks(host->control, bit);
         if (member != NULL) {
             snprintf(
                 ret_why, 320,

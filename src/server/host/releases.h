@@ -23,8 +23,6 @@ bool rf_releases_find(const struct rf_blob *releases, uint64_t node,
                       char ret_text[RF_RELEASE_TEXT]);
 /* A member without which the cluster would use all features of this release; NULL: it uses them. */
 const char *rf_releases_waited_for(const struct rf_blob *releases);
-/* Does the map record this feature (ring/features.h)? */
-bool rf_releases_have(const struct rf_blob *releases, uint32_t feature);
 /* Does a member lack one of these features? Thread: control's. */
 bool rf_releases_lack(const struct rf_control_host *host, uint32_t features, char ret_why[320]);
 

@@ -17,7 +17,6 @@
 #define SECOND_US UINT64_C(1000000)
 #define VALID_MIN_S 10u
 #define KEPT_US (3600 * SECOND_US)
-#define FIRST_REPORTING RF_RELEASE(0, 2, 0)
 #define PLUGINS_MAX 65536u /* bytes in a report */
 #define UNKNOWN (-1.0F)
 
@@ -256,11 +255,10 @@ static void tell_members(struct rf_control_host *host, uint32_t self)
                                                   .request_id = RF_CONTROL_SHARD,
                                                   .body = rf_buf_slice(&body)});
     }
-    for (uint32_t turn = 0; turn < n && turn < TOLD_PER_S && !body.failed; turn++) {
+    for (uint32_t turn = 0; collector == 0 && turn < n && turn < TOLD_PER_S && !body.failed;
+         turn++) {
         uint32_t i = reports->told = (reports->told + 1) % n;
-        if (i != self && rf_control_alive(host->control, i) &&
-            rf_control_release(host->control, i) >= FIRST_REPORTING &&
-            (collector == 0 || !rf_control_uses_collectors(host->control, i))) {
+        if (i != self && rf_control_alive(host->control, i)) {
             rf_control_host_send(host, rf_control_member(host->control, i)->node, &message);
         }
     }

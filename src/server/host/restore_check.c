@@ -3,11 +3,9 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "ring/features.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/tables.h"
 #include "server/host/control_host.h"
-#include "server/host/releases.h"
 
 /* Returns whether any owner is down. */
 static bool find_down(const struct rf_control_host *host, bool *ret_is_down)
@@ -76,9 +74,8 @@ bool rf_restore_lacks_nodes(struct rf_control_host *host, struct rf_table_def *d
     }
     bool *is_down = RF_NEW_ARRAY(bool, host->view->ring->n_members + 1);
     snprintf(ret_why, 320, "out of memory");
-    bool lacks = is_down == NULL || (find_down(host, is_down) &&
-                                     (lacks_owners(host, def, is_down, ret_why) ||
-                                      rf_releases_lack(host, RF_FEATURE_UNFILLED, ret_why)));
+    bool lacks =
+        is_down == NULL || (find_down(host, is_down) && lacks_owners(host, def, is_down, ret_why));
     rf_mem_free(is_down);
     return lacks;
 }

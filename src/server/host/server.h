@@ -103,6 +103,7 @@ struct rf_server {
     _Atomic uint8_t  clock;          /* enum rf_clock_state: are writes stamped (D7)? */
     _Atomic bool     clock_is_tied;  /* as in struct rf_clock_verdict */
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
+    _Atomic uint32_t features;       /* of the map (ring/features.h); 0 before admission */
     _Atomic uint32_t n_clients;      /* connections */
     _Atomic uint32_t n_accepted;     /* links of peers so far; the threads take them in turn */
     _Atomic uint32_t n_log_reads;    /* of the change log, under way */

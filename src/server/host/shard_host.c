@@ -11,11 +11,9 @@
 #include "core/own_rows.h"
 #include "io/clock.h"
 #include "server/host/engine_states.h"
-#include "ring/features.h"
 #include "server/catalog/tables.h"
 #include "server/host/control_host.h"
 #include "server/host/missing_data.h"
-#include "server/host/releases.h"
 #include "server/host/reload.h"
 
 #define HINTS_MAX_BYTES (UINT64_C(1) << 30) /* hints that a node keeps for one other node */
@@ -254,9 +252,7 @@ static void send_bundle(struct rf_shard_host *host, const struct rf_effects *eff
     struct rf_bundle         bundle;
     /* The control thread takes one message from a frame. */
     bool grows = rf_bundle_begin(&bundle, message) &&
-                 rf_id_unpack(message->request_id).machine != RF_CONTROL_SHARD &&
-                 (!rf_idem_is_set(&message->idem) ||
-                  rf_releases_have(host->releases, RF_FEATURE_KEYED_BUNDLES));
+                 rf_id_unpack(message->request_id).machine != RF_CONTROL_SHARD;
     for (uint32_t i = at + 1; grows && i < effects->n && i <= at + BUNDLE_GAP; i++) {
         const struct rf_effect *next = &effects->list[i];
         if (next->kind == first->kind && next->node == first->node &&
@@ -474,9 +470,7 @@ static bool run_event(struct rf_task *task, struct rf_thread *thread)
         const struct rf_table *table = &event->as.view->tables[t];
         rf_store_set_layout(host->store, table->id, table->layout, table->side[1].serving != NULL);
     }
-    if (event->kind == RF_EV_VIEW) {
-        rf_store_set_completions(host->store, event->as.view->has_completions);
-    } else if (event->kind == RF_EV_ALIVE && event->as.peer.up) {
+    if (event->kind == RF_EV_ALIVE && event->as.peer.up) {
         rf_link_seen(host, event->as.peer.node);
     } else if (event->kind == RF_EV_LINK) {
         rf_link_follow_main(host, event->as.peer.node, event->as.peer.up);

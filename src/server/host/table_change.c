@@ -5,7 +5,6 @@
 #include "config/tree_text.h"
 #include "core/request_id.h"
 #include "io/clock.h"
-#include "ring/features.h"
 #include "server/catalog/table_check.h"
 #include "server/catalog/audited.h"
 #include "server/host/control_host.h"
@@ -21,28 +20,10 @@
 
 /* ---- Members of earlier releases ---- */
 
-static bool is_readable(struct rf_control_host *host, const struct rf_table_def *def,
-                        const char *what, char ret_why[320])
-{
-    if (rf_releases_lack(host, rf_table_features(&host->base.server->catalog, def), ret_why)) {
-        return false;
-    }
-    const char *earlier = rf_control_lacks(host->control, RF_FEATURE_FULL_MAP, false);
-    uint32_t    line = earlier == NULL ? 0 : rf_table_new_form(&host->base.server->catalog, def);
-    if (line != 0) {
-        snprintf(
-            ret_why, 320,
-            "%.63s runs an earlier release, or has not named its release yet, and could not read line %u of %s: upgrade it first, or "
-            "write true, false, 64MiB or 90m, both quorums, and no anchors or empty values",
-            earlier, line, what);
-    }
-    return line == 0;
-}
-
 bool rf_table_is_readable(struct rf_control_host *host, const char *name, char ret_why[320])
 {
     const struct rf_server_table *table = rf_catalog_find(&host->base.server->catalog, name);
-    return table == NULL || is_readable(host, table->def, "the table's present file", ret_why);
+    return table == NULL || !rf_releases_lack(host, table->def->features, ret_why);
 }
 
 /* ---- Fewer nodes than copies ---- */
@@ -246,7 +227,7 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
         ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
           (!rf_table_is_readable(host, entry->name, ret_why) ||
            rf_region_blocks_step(host, &def->config, ret_why))) ||
-         !is_readable(host, def, "the definition", ret_why) ||
+         rf_releases_lack(host, def->features, ret_why) ||
          rf_region_lacks_room(host, &def->config, ret_why) ||
          (def->is_restoring && rf_catalog_find(catalog, entry->name) == NULL &&
           rf_restore_lacks_nodes(host, def, ret_why)) ||
@@ -258,9 +239,7 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
     if (rc == RF_OK && change->notice[0] == 0) {
         (void)rf_region_is_vital(&def->config, change->notice);
     }
-    if (rc == RF_OK && change->round == 0 &&
-        (rf_control_map(host->control)->features & RF_FEATURE_CHECKS) != 0 &&
-        rf_table_changes_plugins(catalog, def)) {
+    if (rc == RF_OK && change->round == 0 && rf_table_changes_plugins(catalog, def)) {
         begin_round(host, change);
     }
     rf_table_def_drop(def);

@@ -12,7 +12,6 @@
 #include "ring/map_voters.h"
 #include "server/host/control_host.h"
 #include "server/host/region_change.h"
-#include "server/host/releases.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/rights.h"
 
@@ -334,10 +333,6 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
     } else if (change->command == RF_TOPOLOGY_GRANT) {
         ask->rc =
             rf_rights_check(map, &host->base.server->catalog.rights.file, &change->entry, ask->why);
-        if (ask->rc == RF_OK &&
-            rf_releases_lack(host, rf_rights_features(&change->entry), ask->why)) {
-            ask->rc = RF_CONFLICT;
-        }
         command->before = rf_map_right_digest(map, change->entry.name);
     } else if (change->command == RF_TOPOLOGY_GIVE_UP) {
         ask->rc = rf_region_may_go(host, change->node, ask->why);

@@ -191,14 +191,12 @@ static void fail(struct task *task, bool sent, enum rf_rc rc, const char *why)
     free_task(task);
 }
 
-/* The member refuses the request, and another one may take it. An earlier release may lack the route. */
+/* The member refuses the request, and another one may take it. */
 static bool is_refusal(const struct rf_buf *head, struct rf_slice body)
 {
     static const char unknown[] = "\"write_outcome\":\"unknown\"";
-    static const char no_route[] = "\"code\":\"RF-ROUTE-NOT-FOUND\"";
     int               status = atoi((const char *)head->data + strlen("HTTP/1.1 "));
-    return (status == 503 && memmem(body.data, body.size, unknown, sizeof(unknown) - 1) == NULL) ||
-           (status == 404 && memmem(body.data, body.size, no_route, sizeof(no_route) - 1) != NULL);
+    return status == 503 && memmem(body.data, body.size, unknown, sizeof(unknown) - 1) == NULL;
 }
 
 /* ---- The connection ------------------------------------------------------------------------- */

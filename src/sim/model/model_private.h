@@ -55,7 +55,6 @@ struct rf_model_store {
     struct rf_stamp_memo  stamps;
     uint64_t              stamp_floor;
     bool                  moves; /* under the present layout */
-    bool                  has_completions;
 };
 
 /* --- model_store.c */

@@ -156,11 +156,6 @@ void rf_model_set_layout(struct rf_model_store *store, uint64_t layout, bool mov
     store->moves = moves;
 }
 
-void rf_model_set_completions(struct rf_model_store *store, bool has_completions)
-{
-    store->has_completions = has_completions;
-}
-
 void rf_model_set_full(struct rf_model_store *store, bool full)
 {
     store->full = full;
@@ -430,8 +425,9 @@ static struct rf_result prepare(struct rf_model_store *store, const struct rf_st
     struct rf_version    higher = rf_promise_bound(promises_of(store), op->as.paxos.idem.hash);
     bool                 known = is_known(op, record);
     struct rf_row        seen = known ? *record : (struct rf_row){0};
-    bool                 past =
-        known && rf_idem_record_is_past(&op->as.paxos.idem, op->as.paxos.row.version, &seen);
+    if (known && op->as.paxos.idem.whole) {
+        rf_idem_record_trim(&seen, op->as.paxos.row.version);
+    }
     if (record != NULL && rf_ballot_compare(record->version, higher) > 0) {
         higher = record->version;
     }
@@ -446,14 +442,14 @@ static struct rf_result prepare(struct rf_model_store *store, const struct rf_st
         done->as.prepare.newer = row->row.version;
     }
     if (rf_ballot_compare(higher, op->as.paxos.idem.ballot) > 0 ||
-        (newer && (!known || past || op->as.paxos.idem.completes))) {
+        (newer && (!known || op->as.paxos.idem.whole))) {
         return rf_result(RF_OK);
     }
     rf_promise_give(promises_of(store), &op->as.paxos.idem);
     if (rf_ballot_compare(op->as.paxos.idem.ballot, store->promised) > 0) {
         store->promised = op->as.paxos.idem.ballot;
     }
-    if (op->as.paxos.idem.completes) {
+    if (op->as.paxos.idem.whole) {
         seen = recall_all(store, op, &seen);
     } else {
         rf_blob_take(seen.blob);
@@ -487,7 +483,7 @@ static struct rf_result accept_version(struct rf_model_store *store, const struc
     }
     done->status = RF_STORE_STORED;
     struct rf_row_proposal proposal = {0};
-    rf_assert(!op->as.paxos.idem.completes ||
+    rf_assert(!op->as.paxos.idem.whole ||
               rf_row_proposal_decode(op->as.paxos.row.value, &proposal));
     for (struct rf_row record; rf_completions_next(&proposal.decided, &record);) {
         store->seq++;
@@ -629,9 +625,7 @@ static struct rf_result submit(void *argument, struct rf_store_op *op,
     rf_assert(store->magic == MODEL_MAGIC);
     struct rf_store_done done = {.kind = op->kind, .tag = op->tag, .status = RF_STORE_FAILED};
     struct rf_result     result = rf_result(RF_OK);
-    bool                 is_paxos = op->kind == RF_STORE_PREPARE || op->kind == RF_STORE_ACCEPT;
-    if ((op->layout != 0 && op->layout != store->layout) ||
-        (is_paxos && rf_paxos_differs(&op->as.paxos, store->has_completions))) {
+    if (op->layout != 0 && op->layout != store->layout) {
         done.status = RF_STORE_DIFFERS;
     } else if (rf_store_op_is_unfilled(op)) {
         done.status = RF_STORE_CANNOT_SAY;

@@ -46,8 +46,6 @@ void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng);
 
 /* As rf_store_set_layout, for the table of users. */
 void rf_model_set_layout(struct rf_model_store *store, uint64_t layout, bool moves);
-/* As rf_store_set_completions. */
-void rf_model_set_completions(struct rf_model_store *store, bool has_completions);
 /* While set, applies to tables of users answer RF_STORE_FULL. */
 void rf_model_set_full(struct rf_model_store *store, bool full);
 

@@ -335,14 +335,13 @@ def test_problems_for_programs(run, lonely, tmp_path):
                        "message": "cannot open the file: No such file or directory"}]
 
 
-def test_settings_without_effect(run, lonely, tmp_path):
-    """A setting without effect is a warning with its line, in the check, at the start and at a reload. `explain` and
-    `defaults` mark it too. The file still counts as valid."""
+def test_a_table_file_with_a_removed_setting(run, lonely):
+    """It gives a warning with its line, in the check, at the start and at a reload. The file still counts as valid."""
     node = lonely.nodes[0]
     config, table = node.dir / "ringfort.yaml", lonely.dir / "tables.d/default.yaml"
     before = table.read_text()
     table.write_text(re.sub(r"(replication: {.*)}", r"\1, sloppy: true}", before))
-    text = "replication.sloppy has no effect: hints never count as acknowledgements; a write with w=1 needs only one live replica"
+    text = "replication.sloppy was removed, because it had no effect: delete it. A write with w=1 needs only one live replica"
     line = next(line for line in table.read_text().splitlines() if "sloppy" in line)
     at = table.read_text().splitlines().index(line) + 1, line.index("sloppy") + 1
     try:
@@ -358,9 +357,7 @@ def test_settings_without_effect(run, lonely, tmp_path):
         assert f"warning: {text}" in node.log()
     finally:
         table.write_text(before)
-    assert "has no effect\n" in run("config", "explain", "replication.sloppy").stdout
-    rows = {row["key"]: row["effect"] for row in json.loads(run("config", "defaults", "-o", "json").stdout)}
-    assert rows["limits.requests_per_second"] and not rows["replication.sloppy"] and rows["storage.disk_reserve"]
+    assert "sloppy" not in run("config", "defaults").stdout
 
 
 def test_dev_conveniences(run, lonely):

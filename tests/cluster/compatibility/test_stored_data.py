@@ -14,8 +14,9 @@ import tarfile
 import time
 
 import pytest
-from harness.cluster import BIN, ROOT, Cluster, until, user_files
+from harness.cluster import BIN, ROOT, Cluster, Node, each, until, user_files
 from harness.edge import crc32c, one_node, start_fails
+from harness.mishaps import launch
 from harness.regions import catch_up, nodes_in
 from harness.transfer import run
 
@@ -121,6 +122,30 @@ def test_directories(release):
         cluster.restart()
         assert_items(n2, items)
         assert n1.log().count("event=upgrading") == (release == EARLY)
+
+
+def test_a_node_does_not_start_beside_an_old_seed():
+    """The seed is a test server without features. `./dev soak releases` tries the real programs."""
+    with Kept("8fd73e1c") as cluster:
+        n1, n2, _ = cluster.nodes
+        shutil.rmtree(n2.dir / "data")
+        launch(n2, server="ringfortd-featureless", RINGFORT_TEST_FEATURES="0")
+        n2.wait_log("event=started")
+        (n1.dir / "data/engines.state").unlink()  # a counter of crashes, which every orderly exit resets
+        before = contents(n1.dir / "data")
+        assert launch(n1).wait(60) == 1
+        assert "n2 runs a release older than 0.4.0" in n1.log() and "with all nodes stopped, or by rolling through 0.4.0" in n1.log()
+        assert contents(n1.dir / "data") == before
+
+
+def test_a_converted_cluster_refuses_a_member_of_an_earlier_release():
+    """Its hello is that of release 0.4.0, which cannot be told from an older one."""
+    with Kept("8fd73e1c") as cluster:
+        n1, n2, n3 = cluster.nodes
+        each(Node.start, (n1, n2))
+        launch(n3, server="ringfortd-featureless", RINGFORT_TEST_FEATURES="0")
+        n1.wait_log('peer="n3" text="it runs an earlier release than this cluster needs')
+        assert answered(lambda: n1.put("k", "v")).ok and n1.put("k", "v", w=3).status_code >= 500
 
 
 @pytest.mark.slow

@@ -63,8 +63,19 @@ def test_frozen_replicas_are_not_waited_for():
             n2.thaw()
 
 
-def test_sloppy_is_accepted_with_a_warning(shared, tmp_path):
-    file = tmp_path / "loose.yaml"
-    file.write_text("version: 1\ntable: loose\nreplication: {sloppy: true}\n")
-    done = run(shared, "table", "apply", file)
-    assert "is defined" in done.stdout and "warning: replication.sloppy has no effect: hints never count" in done.stderr
+def test_sloppy_cannot_be_added_but_tables_with_it_work(tmp_path):
+    """A table file plays the stored definition. Its table can be changed, backed up and restored as it is."""
+    file = tmp_path / "table.yaml"
+    with Cluster(1, start=False) as cluster:
+        node = cluster.nodes[0]
+        (cluster.dir / "tables.d/old.yaml").write_text("version: 1\ntable: old\nreplication: {n: 1, sloppy: true}\n")
+        cluster.start_all()
+        assert node.put("k", "v", table="old").ok
+        for table, code in (("old", 0), ("new", 1), ("default", 1)):
+            file.write_text(f"version: 1\ntable: {table}\nreplication: {{n: 1, sloppy: false}}\nttl: 1d\n")
+            assert "replication.sloppy was removed" in cluster.ask(node, "table", "apply", file, code=code)
+        assert node.get("k", table="new").json()["code"] == "RF-TABLE-NOT-FOUND"
+        cluster.ask(node, "backup", "create", "--to", tmp_path / "backups")
+        cluster.ask(node, "backup", "restore", "--from", tmp_path / "backups", "--table", "old", "--as", "copy")
+        cluster.restart()
+        assert node.value("k", table="old") == node.value("k", table="copy") == b"v"

@@ -80,7 +80,7 @@ def test_references_match_the_program():
     assert len(settings) > 70
     for one in settings:
         default = one["default"] if one["default"] in ("required", "unset") else f"`{one['default']}`"
-        effect = "reload" if one["live"] else "restart" if one["effect"] else "has no effect"
+        effect = "reload" if one["live"] else "restart"
         row = rf"^\| `{re.escape(one['key'])}` \|[^|]*\| {re.escape(default)} \| {effect} \|"
         assert re.search(row, table if one["file"] == "table file" else node, re.M), one
     page, usage = (ROOT / "docs/cli.md").read_text(), output("help")

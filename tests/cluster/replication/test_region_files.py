@@ -71,22 +71,6 @@ def test_a_file_with_a_mistyped_region_is_named_and_can_be_mended():
         until(lambda: node.put("k", "v", table="typo").ok, "the table serves")
 
 
-def test_another_region_is_admitted_when_all_members_know_regions():
-    with Cluster(3, start=False) as cluster:
-        first, old, far = cluster.nodes
-        for node in cluster.nodes:
-            node.configure({"cluster.seeds": f'["127.0.0.1:{first.peer_port}", "127.0.0.1:{old.peer_port}"]'})
-        far.configure({"node.region": "us"})
-        launch(first)
-        launch(old, server="ringfortd-featureless", RINGFORT_TEST_FEATURES="2047")
-        wait_ready(first, old)
-        launch(far)
-        far.wait_log("node.region needs a release that not all members run yet")
-        old.stop()
-        old.start()
-        wait_ready(far)
-
-
 def places(**regions):
     return [f"{region}{i}=10.{at}.0.{i + 1}@{region}/r{i}" for at, (region, n) in enumerate(regions.items()) for i in range(n)]
 

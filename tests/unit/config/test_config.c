@@ -101,7 +101,7 @@ static const char full_node[] =
 static const char full_table[] =
     "version: 1\n"
     "table: t\n"
-    "replication: {n: 3, write_quorum: 2, read_quorum: 2, sloppy: false, weak: false}\n"
+    "replication: {n: 3, write_quorum: 2, read_quorum: 2, weak: false}\n"
     "read_repair: confirm\n"
     "placement: {plugin: placement-rack}\n"
     "conflict: {plugin: conflict-lww}\n"
@@ -561,8 +561,7 @@ static void tables(void **state)
     table_refused("version: 1\ntable: t\ndurability: {interval: 0}\n", "below the allowed 1 ms");
     table_refused("version: 1\ntable: t\ndurability: {intervall: 10ms}\n", "did you mean");
     table_refused("version: 1\ntable: ../t\n", "table: expected a name");
-    table_refused("version: 1\ntable: t\nreplication: {sloppy: perhaps}\n",
-                  "expected true or false");
+    table_refused("version: 1\ntable: t\nreplication: {weak: perhaps}\n", "expected true or false");
     table_refused("version: 1\n", "the key 'table' is missing");
     table_refused("version: 1\ntable: t\ntombstone_grace: 10\n", "the unit is missing");
     table_refused("version: 1\ntable: t\ntombstone_grace: 10ms\n", "below the allowed 1000 ms");
@@ -580,44 +579,20 @@ static void warned(const char *expected)
     }
 }
 
-/* A key without effect gives a warning with its place when it is set. All other keys, and a switch that is
- * off, give none. Method: sets every key to its default, each in a file of its own. */
-static void keys_without_effect(void **state)
+/* A definition with replication.sloppy is read, with a warning that names its place. */
+static void a_removed_setting(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < rf_n_node_settings; i++) {
-        const struct rf_setting *row = &rf_node_settings[i];
-        const char              *dot = strchr(row->path, '.');
-        char                     more[200];
-        char                     expected[100];
-        if (dot == NULL || row->def == NULL || row->def[0] == 0 || row->type == RF_SET_PATH) {
-            assert_int_not_equal(RF_EFFECT_NONE, row->effect);
-            continue;
-        }
-        bool in_base = strncmp(row->path, "node.", 5) == 0 ||
-                       strncmp(row->path, "cluster.", 8) == 0 ||
-                       strncmp(row->path, "listen.", 7) == 0;
-        if (in_base) {
-            continue; /* these sections are in every file of this test */
-        }
-        snprintf(more, sizeof(more), "%.*s: {%s: \"%s\"}\n", (int)(dot - row->path), row->path,
-                 dot + 1, row->def);
-        snprintf(expected, sizeof(expected), ": warning: %s has no effect: %s\n", row->path,
-                 row->doc);
-        accepted(more);
-        warned(row->effect == RF_EFFECT_NONE ? expected : NULL);
-    }
     again();
     struct rf_table_config config;
     assert_int_equal(
         RF_OK, load_table("version: 1\ntable: t\nreplication: {n: 3, sloppy: true}\n", &config));
-    warned(
-        ":3:21: warning: replication.sloppy has no effect: hints never count as acknowledgements; a write with w=1 needs only one live replica\n"
-        "    replication: {n: 3, sloppy: true}\n                        ^\n");
+    warned(":3:21: warning: " RF_SLOPPY_IS_GONE "\n"
+           "    replication: {n: 3, sloppy: true}\n                        ^\n");
     again();
     assert_int_equal(RF_OK,
                      load_table("version: 1\ntable: t\nreplication: {sloppy: false}\n", &config));
-    warned(NULL);
+    assert_true(config.names_sloppy && config.n == 3);
 }
 
 static const char with_variables[] =
@@ -765,36 +740,34 @@ static void switches(void **state)
     refused("repair: {interval: 0}\n", "below the allowed");
 }
 
-/* Definitions that release 0.1 reads keep their meaning, and all others are known by their line. */
-static void new_forms(void **state)
+/* All these forms are accepted. A quorum that is not named is 2 wherever that is valid, and else a majority. */
+static void forms_and_quorums(void **state)
 {
     static const struct {
         const char *text;
-        uint32_t    line;
         int64_t     write_quorum;
     } samples[] = {
-        {"ttl: 90 m\nrow_cache: off\nmax_ttl: none\nreplication: {n: 2, weak: false}", 0, 2},
-        {"replication: {n: 5, weak: true}", 0, 2},
-        {"replication: {n: 4, read_quorum: 3}", 0, 2},
-        {"replication: {n: 5}", 3, 3},
-        {"replication: {n: 1, weak: true}", 3, 1},
-        {"ttl: 1h30m", 3, 2},
-        {"row_cache: 0.0", 3, 2},
-        {"row_cache: none", 3, 2},
-        {"compression: LZ4", 3, 2},
-        {"replication: {weak: no}", 3, 2},
-        {"ttl: &a 1h", 3, 2},
-        {"ttl: null", 3, 2},
-        {"hooks:", 3, 2},
-        {"<<: {ttl: 1h}", 3, 2}};
+        {"ttl: 90 m\nrow_cache: off\nmax_ttl: none\nreplication: {n: 2, weak: false}", 2},
+        {"replication: {n: 5, weak: true}", 2},
+        {"replication: {n: 4, read_quorum: 3}", 2},
+        {"replication: {n: 5}", 3},
+        {"replication: {n: 1, weak: true}", 1},
+        {"ttl: 1h30m", 2},
+        {"row_cache: 0.0", 2},
+        {"row_cache: none", 2},
+        {"compression: LZ4", 2},
+        {"replication: {weak: no}", 2},
+        {"ttl: &a 1h", 2},
+        {"ttl: null", 2},
+        {"hooks:", 2},
+        {"<<: {ttl: 1h}", 2}};
     (void)state;
     for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++) {
         struct rf_table_config config = {0};
         char                   text[200];
         snprintf(text, sizeof(text), "version: 1\ntable: t\n%s\n", samples[i].text);
         again();
-        if (load_table(text, &config) != RF_OK || problems.new_form_line != samples[i].line ||
-            config.write_quorum != samples[i].write_quorum) {
+        if (load_table(text, &config) != RF_OK || config.write_quorum != samples[i].write_quorum) {
             fail_msg("%s", samples[i].text);
         }
     }
@@ -809,14 +782,14 @@ int main(void)
         TEST(defaults),
         TEST(variables),
         TEST(switches),
-        TEST(new_forms),
+        TEST(forms_and_quorums),
         TEST(derived_values),
         TEST(rows_are_sound),
         TEST(all_problems_at_once),
         TEST(values),
         TEST(open_access_is_explicit),
         TEST(tables),
-        TEST(keys_without_effect),
+        TEST(a_removed_setting),
         TEST(forms_hide_no_values),
         TEST(missing_keys_have_a_place),
         TEST(ports_are_apart),

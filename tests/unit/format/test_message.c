@@ -444,23 +444,28 @@ static void frame_sizes(void **state)
     assert_int_equal(12, size);
 }
 
-/* A HELLO survives its encoding, and a truncated one is refused. */
+/* A HELLO survives its encoding, and a truncated one is refused. That of release 0.4.0 ends before the features. */
 static void hello(void **state)
 {
     (void)state;
-    struct rf_hello said = {
-        .speaks = {2, 5}, .node = 256, .name = rf_slice_str("n1"), .cluster = rf_slice_str("c")};
+    struct rf_hello said = {.speaks = {2, 5},
+                            .node = 256,
+                            .name = rf_slice_str("n1"),
+                            .cluster = rf_slice_str("c"),
+                            .features = 9};
     struct rf_hello received;
     struct rf_buf   buf = {0};
     rf_hello_encode(&buf, &said);
     assert_rc_ok(rf_hello_decode(rf_buf_slice(&buf), &received));
-    assert_true(received.node == 256);
+    assert_true(received.node == 256 && received.features == 9);
     assert_true(received.speaks.oldest == 2 && received.speaks.newest == 5);
     assert_slice(received.name, "n1");
     assert_slice(received.cluster, "c");
     for (size_t n = 0; n < buf.size; n++) {
-        assert_rc(RF_CORRUPT, rf_hello_decode(rf_slice(buf.data, n), &received));
+        assert_rc(n == buf.size - 4 ? RF_OK : RF_CORRUPT,
+                  rf_hello_decode(rf_slice(buf.data, n), &received));
     }
+    assert_int_equal(0, received.features);
     rf_buf_fini(&buf);
 }
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "ring/map_tables.h"
 #include "ring/map_unfilled.h"
+#include "ring/map_convert.h"
 #include "ring/map_voters.h"
 
 static struct rf_map_member member(uint64_t id, const char *name)
@@ -27,8 +28,10 @@ static struct rf_map first_map(uint32_t n)
         snprintf(name, sizeof(name), "n%u", i + 1);
         members[i] = member(i + 1, name);
     }
-    assert_rc_ok(
-        rf_map_copy(&(struct rf_map){.epoch = 1, .layout = 1, .n = n, .members = members}, &map));
+    assert_rc_ok(rf_map_copy(
+        &(struct rf_map){
+            .epoch = 1, .layout = 1, .features = RF_FEATURES, .n = n, .members = members},
+        &map));
     return map;
 }
 
@@ -221,22 +224,22 @@ static void returned_members_can_be_given_up(void **state)
     rf_map_fini(&map);
 }
 
-/* Without features the owners that have been there longest decide, at most seven; leaving ones until they have left, arriving ones not
+/* In one rack, the owners that have been there longest decide, at most nine; leaving ones until they have left, arriving ones not
  * before the end of the step. A member that lost its disk decides under its new id at once. */
 static void voters_are_the_oldest_owners(void **state)
 {
     (void)state;
     uint64_t             voters[RF_VOTERS_MAX];
-    struct rf_map        map = first_map(9);
+    struct rf_map        map = first_map(11);
     struct rf_map_member n1 = map.members[0];
     did(&map, rf_map_plan(&map, RF_PLAN_LEAVE, &n1, 0));
     did(&map, rf_map_commit(&map));
-    assert_int_equal(7, rf_map_voters(&map, voters));
+    assert_int_equal(9, rf_map_voters(&map, voters));
     assert_int_equal(1 << 8, voters[0]);
     did(&map, rf_map_finish(&map));
-    assert_int_equal(7, rf_map_voters(&map, voters));
+    assert_int_equal(9, rf_map_voters(&map, voters));
     assert_int_equal(2 << 8, voters[0]);
-    assert_int_equal(8 << 8, voters[6]);
+    assert_int_equal(10 << 8, voters[8]);
     rf_map_fini(&map);
     map = first_map(3);
     struct rf_map_member n4 = member(4, "n4");
@@ -254,7 +257,6 @@ static void voters_are_the_oldest_owners(void **state)
 static struct rf_map uneven_racks(void)
 {
     struct rf_map map = first_map(16);
-    map.features = RF_FEATURES;
     for (uint32_t i = 0; i < map.n; i++) {
         snprintf(map.members[i].rack, sizeof(map.members[i].rack), "r%u", i < 10 ? 0 : 1 + i % 2);
     }
@@ -276,6 +278,53 @@ static uint32_t voter_bits(const struct rf_map *map)
 static bool is_among(void *context, uint64_t node)
 {
     return (*(uint32_t *)context >> ((node >> 8) - 1) & 1) != 0;
+}
+
+/* Converts the bytes, which rf_map_decode refuses before. */
+static struct rf_map convert(struct rf_buf *bytes)
+{
+    struct rf_map map = {0};
+    assert_rc(RF_WRONG_VERSION, rf_map_decode(rf_buf_slice(bytes), &map));
+    assert_rc_ok(rf_map_convert(bytes, 77));
+    assert_rc_ok(rf_map_decode(rf_buf_slice(bytes), &map));
+    assert_true(map.epoch == 1 && map.features == (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM));
+    rf_buf_clear(bytes);
+    return map;
+}
+
+/* A converted map keeps its voters: in format 5 these are the seven oldest owners that are not silent. A map of 0.4.0 stays as it is. */
+static void old_maps_are_converted(void **state)
+{
+    (void)state;
+    struct rf_map map = uneven_racks();
+    struct rf_buf bytes = {0};
+    uint32_t      down = 0;
+    map.members[1].silent = true;
+    map.secret = 5;
+    rf_map_encode(&bytes, &map);
+    bytes.data[0] = 5;
+    bytes.size -= 12; /* features and secret */
+    struct rf_map first = convert(&bytes);
+    assert_true(voter_bits(&first) == 0xfd && first.secret == 77);
+    assert_true(rf_map_replace_voters(&first, is_among, &down));
+    assert_int_equal(0xfc07, voter_bits(&first));
+
+    map.features = 4095; /* of release 0.3.0 */
+    rf_map_encode(&bytes, &map);
+    struct rf_map later = convert(&bytes);
+    assert_true(voter_bits(&later) == voter_bits(&map) && later.secret == 5);
+
+    struct rf_map same = {0};
+    map.features = RF_BASE_FEATURES;
+    rf_map_encode(&bytes, &map);
+    assert_rc_ok(rf_map_convert(&bytes, 77));
+    assert_rc_ok(rf_map_decode(rf_buf_slice(&bytes), &same));
+    assert_true(rf_map_digest(&same) == rf_map_digest(&map));
+    rf_map_fini(&same);
+    rf_map_fini(&later);
+    rf_map_fini(&first);
+    rf_map_fini(&map);
+    rf_buf_fini(&bytes);
 }
 
 /* No rack has a majority of the voters. A dead voter is replaced while a live owner has no vote, and votes again when it is back. */
@@ -531,6 +580,7 @@ int main(void)
         cmocka_unit_test(returned_members_can_be_given_up),
         cmocka_unit_test(voters_are_the_oldest_owners),
         cmocka_unit_test(voters_are_spread_and_replaced),
+        cmocka_unit_test(old_maps_are_converted),
         cmocka_unit_test(files_are_adopted),
         cmocka_unit_test(names_of_tables_are_unique),
         cmocka_unit_test(silent_members_can_go_on),

@@ -2,7 +2,6 @@
 #include "core/control/machine.h"
 
 #define OFTEN_HEARD_MAX 16u /* members */
-#define FIRST_WITH_ROUND_TRIPS RF_RELEASE(0, 4, 0)
 
 static struct rf_clock_place place_of(uint64_t node, const char *rack)
 {
@@ -18,9 +17,7 @@ void rf_clock_poll_note(struct rf_control *control, const struct rf_message *mes
         message->wall_ms < rf_hlc_ms(RF_HLC_END) && message->from != control->config.self.node &&
         rf_entry_member(entry)->state != RF_MEMBER_LEFT) {
         struct rf_clock_place place = place_of(message->from, rf_entry_member(entry)->rack);
-        /* Without round trips, single messages are all that there is to judge by. */
-        place.is_seldom_heard = control->members.n > OFTEN_HEARD_MAX &&
-                                (entry->release == 0 || entry->release >= FIRST_WITH_ROUND_TRIPS);
+        place.is_seldom_heard = control->members.n > OFTEN_HEARD_MAX;
         rf_clock_watch_note(&control->clock_watch, place, message->wall_ms,
                             rf_detector_round_trip_ms(control, message), control->now);
     }

@@ -7,7 +7,7 @@
  * periods of this length counts. A busy node may read all messages of some seconds too late, and after a pause it
  * reads late ones first. */
 #define PERIOD_US 5000000u
-/* A crowded line delays all messages of other regions. Without a round trip, which releases before 0.4.0 do not give, a far message may be so late. */
+/* A crowded line delays all messages of other regions. Without a recent round trip, a far message may be so late. */
 #define FAR_DELAY_MS 10000
 #define SELDOM_DELAY_MS 60000
 #define POLL_US                                                                                    \

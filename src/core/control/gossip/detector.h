@@ -17,7 +17,7 @@ void rf_detector_message(struct rf_control *control, const struct rf_message *me
 bool rf_detector_has_room(const struct rf_control *control);
 /* Asks a member for an answer. */
 void rf_detector_probe(struct rf_control *control, uint64_t node);
-/* How long the answer to such a probe has taken. RF_NO_ROUND_TRIP: the message is another, or from a release before 0.4.0. */
+/* How long the answer to such a probe has taken. RF_NO_ROUND_TRIP: the message is another. */
 uint32_t rf_detector_round_trip_ms(const struct rf_control *control,
                                    const struct rf_message *message);
 

@@ -2,7 +2,6 @@
 #include "core/control/machine.h"
 #include "format/codec.h"
 #include "format/restored.h"
-#include "ring/features.h"
 
 #define ANSWER_US 60000000u /* a question is given up when the store has not answered for so long */
 #define COPY_BYTES_MIN (32u * 1024)
@@ -385,25 +384,23 @@ static uint64_t copied_table(const struct rf_compare *compare)
 }
 
 /* Notes in the answer up to where `found` has all rows, although there are more. The rows of a key group share a token, and so do the
- * records of an item or a group. Earlier releases can go on only behind a token. False: the records of the first one do not fit, or no memory. */
+ * records of an item or a group. So these go on behind a key. False: no memory. */
 static bool note_through(const struct rf_control *control, struct rf_compare *compare,
                          struct rf_compare_body *body)
 {
     struct rf_row   row = {0};
     struct rf_slice rows = rf_buf_slice(&compare->survey.found);
     bool            records = compare->responder.kind == RF_COMPARE_RECORDS;
-    uint64_t        first = 0;
-    for (bool begun = false; rows.size != 0 && rf_ok(rf_row_decode(&rows, &row)); begun = true) {
-        first = begun || !records ? first : rf_survey_token(control, RF_TABLE_IDEMPOTENCY, &row);
+    while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
+        /* to the last row */
     }
     body->through = rf_survey_token(control, copied_table(compare), &row);
-    if (rf_has_groups(rf_survey_groups(control, compare->table)) ||
-        (records && (control->maps.map.features & RF_FEATURE_KEY_GROUPS) != 0)) {
+    if (records || rf_has_groups(rf_survey_groups(control, compare->table))) {
         rf_buf_set(&compare->last_key, row.key);
         body->keys.last = rf_buf_slice(&compare->last_key);
         return !compare->last_key.failed;
     }
-    return !records || body->through-- > first;
+    return true;
 }
 
 /* Removes from `found` what who asks has already, or something newer, and rows of other shares. `wanted` gets a bit for each
@@ -551,7 +548,7 @@ static void scan_copied(struct rf_control *control, struct rf_compare *compare)
     } else {
         bool records = compare->responder.kind == RF_COMPARE_RECORDS;
         op.as.scan.max_bytes = rf_compare_max_bytes(
-            control, records ? RF_COMPARE_RECORD_BYTES : copy_bytes(control, compare->table));
+            control, records ? RF_COMPARE_BYTES : copy_bytes(control, compare->table));
     }
     rf_survey_scan(control, &compare->survey, &op, rf_compare_keys(compare),
                    sums ? summed_copy : got_copy);

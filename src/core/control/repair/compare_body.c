@@ -5,7 +5,7 @@
 #include "store_api/store_op.h"
 
 #define MORE 1u
-#define WITH_KEYS 2u /* only once all members have RF_FEATURE_KEY_GROUPS */
+#define WITH_KEYS 2u
 
 static void put_list(struct rf_buf *buf, struct rf_slice list)
 {

@@ -8,12 +8,8 @@
 #define RF_COPY_IDS_MAX 65536u           /* of COPY: as many as 1 MiB can have rows */
 #define RF_COMPARE_LIST_MAX 65536u       /* ranges or spans in one request */
 #define RF_COMPARE_BYTES (1024u * 1024u) /* of rows in one message; one row may be larger */
-#define RF_COMPARE_RECORD_BYTES                                                                    \
-    (9u * 1024 *                                                                                   \
-     1024) /* of records: for earlier releases, those of one item must fit into one message */
 
-/* In place of the digest of a COPY with `more`: give nothing if your disk has lost rows, too. Earlier releases would refuse a new
- * flag, and ignore this. */
+/* In place of the digest of a COPY with `more`: give nothing if your disk has lost rows, too. */
 #define RF_COPY_SALVAGES 1u
 
 enum rf_compare_kind {

@@ -152,9 +152,7 @@ static void got_snapshot(struct rf_control *control, struct rf_compare *talk,
 
 static void called(struct rf_control *control, struct rf_compare *talk, const char *why)
 {
-    /* A member of release 0.1.0 never answers. It can be passed over like one that is down. */
-    bool silent = control->now.mono_us - talk->initiator.began_us >= ANSWER_US;
-    if (why != NULL && !(silent && control->rebuild.now.accepted)) {
+    if (why != NULL) {
         self_of(control)->end(control, talk->partner, why);
         return;
     }

@@ -156,13 +156,12 @@ static void gathered(struct rf_control *control, uint64_t member, const char *wh
     }
 }
 
-/* The only copy is lost, but a former owner or its snapshot may still have the rows. Members of release 0.1.0 cannot be asked. */
+/* The only copy is lost, but a former owner or its snapshot may still have the rows. */
 static bool must_gather(const struct rf_control *control)
 {
     const struct rf_rebuild *rebuild = &control->rebuild;
     return rebuild->partners.size == 0 && !rebuild->now.loss.of_volatile &&
-           rebuild->now.loss.max_hlc == UINT64_MAX &&
-           (control->config.restored || control->maps.map.features != 0);
+           rebuild->now.loss.max_hlc == UINT64_MAX;
 }
 
 /* The ranges that this node is getting come last. If the loss waited for the end of the change instead, a node that needs this one's

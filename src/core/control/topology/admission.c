@@ -33,9 +33,8 @@ static bool find_layout(struct rf_slice tables, uint64_t id, uint64_t *ret_layou
     return false;
 }
 
-/* @param same_secret that is known. Else the layouts are the only sign of another one, and all of them count */
 static const char *check_table(struct rf_control *control, const struct rf_table *table,
-                               struct rf_slice tables, bool same_secret)
+                               struct rf_slice tables)
 {
     const struct rf_map_table *known = rf_map_table(&control->maps.map, table->name);
     const char                *self = control->config.self.name;
@@ -47,11 +46,11 @@ static const char *check_table(struct rf_control *control, const struct rf_table
                          control, "table ", table->name, " is a file on ", self,
                          ", and not in the map of the cluster yet; give this node the same file");
     }
-    if (layout == table->layout || (same_secret && known != NULL && known->file_ms == 0)) {
+    if (layout == table->layout || (known != NULL && known->file_ms == 0)) {
         return NULL; /* after `table apply` no file counts */
     }
-    return SENTENCE(control, "table ", table->name, " has another n, placement or hash secret on ",
-                    self, "; give all nodes the same files");
+    return SENTENCE(control, "table ", table->name, " has another n or placement on ", self,
+                    "; give all nodes the same files");
 }
 
 void rf_partitioning_put(const struct rf_control *control, struct rf_buf *body)
@@ -62,7 +61,7 @@ void rf_partitioning_put(const struct rf_control *control, struct rf_buf *body)
 
 static uint32_t get_count(struct rf_reader *reader)
 {
-    uint64_t n = reader->rest.size == 0 ? 0 : rf_get_varint(reader);
+    uint64_t n = rf_get_varint(reader);
     return !reader->bad && n <= RF_PARTITIONS_MAX && (n & (n - 1)) == 0 ? (uint32_t)n : 0;
 }
 
@@ -87,19 +86,11 @@ static const char *check_partitions(struct rf_control *control, struct rf_partit
         " has another number; remove the setting from the new node, and restart it");
 }
 
-/* Earlier releases could read neither the entry of a member outside `main`, nor a map with it. */
-static const char *check_region(struct rf_control *control, const struct rf_member *asker,
-                                uint32_t features)
+static const char *check_region(struct rf_control *control, const struct rf_member *asker)
 {
     const struct rf_map        *map = &control->maps.map;
     const struct rf_map_member *former = rf_map_by_name(map, asker->name);
     uint64_t                    region = rf_rack_region_id(asker->rack);
-    if (rf_rack_region_id(control->config.self.rack) != 0 && (features & RF_FEATURE_REGIONS) == 0) {
-        return SENTENCE(control, asker->name, " runs a release without regions; upgrade it");
-    }
-    if (region != 0 && map->epoch != 0 && (map->features & RF_FEATURE_REGIONS) == 0) {
-        return "node.region needs a release that not all members run yet: upgrade them first";
-    }
     if (former != NULL && former->node != asker->node &&
         rf_rack_region_id(former->rack) != region) {
         return "the member of this name is in another region: give this node the same node.region, or another name";
@@ -114,10 +105,13 @@ const char *rf_admission_misfit(struct rf_control *control, const struct rf_memb
     uint64_t                        n = rf_get_varint(settings);
     struct rf_slice                 tables =
         rf_get_bytes(settings, n > settings->rest.size ? SIZE_MAX : n * TABLE_SIZE);
-    bool     says_more = !settings->bad && settings->rest.size != 0; /* release 0.1 does not */
-    uint32_t features = says_more ? rf_get_u32(settings) : 0;
-    uint64_t secret_check = says_more ? rf_get_u64(settings) : 0;
+    uint32_t               features = rf_get_u32(settings);
+    uint64_t               secret_check = rf_get_u64(settings);
     struct rf_partitioning partitions = rf_partitioning_get(settings);
+    if (!rf_has_base_features(features)) {
+        return SENTENCE(control, asker->name, " runs a release older than 0.4.0. ",
+                        RF_UPGRADE_PATHS);
+    }
     if (known) {
         return partitions.wished == 0 ? NULL : check_partitions(control, partitions);
     }
@@ -126,17 +120,17 @@ const char *rf_admission_misfit(struct rf_control *control, const struct rf_memb
                         " runs an earlier release than all members, and would misread their map; "
                         "upgrade it");
     }
-    const char *why = check_region(control, asker, features);
+    const char *why = check_region(control, asker);
     if (why != NULL) {
         return why;
     }
-    if (says_more && secret_check != config->secret_check) {
+    if (secret_check != config->secret_check) {
         return SENTENCE(control, "cluster.hash_secret_file decides where rows lie, and ",
                         config->self.name, " has another hash secret; give all nodes the same one");
     }
     why = check_partitions(control, partitions);
     for (uint32_t t = 0; why == NULL && t < config->n_tables; t++) {
-        why = check_table(control, &config->tables[t], tables, says_more);
+        why = check_table(control, &config->tables[t], tables);
     }
     return why;
 }

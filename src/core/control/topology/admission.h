@@ -9,7 +9,7 @@ struct rf_control;
 
 /* What a node says of its partitions, at the end of a question or an answer. */
 struct rf_partitioning {
-    uint32_t n;      /* 0: it does not say, as before release 0.3 */
+    uint32_t n;      /* 0: the message is malformed */
     uint32_t wished; /* 0: n cannot change */
 };
 

@@ -16,7 +16,8 @@
 #define ALONE_ROUNDS 3u /* of gossip without a message of another member */
 #define CALLER                                                                                     \
     RF_SEED_ADDRESSES_MAX /* number of the seed in a question to a member that has called */
-#define ASKED_MAX 64u     /* members; RF_EFFECTS_MIN has room for these */
+#define OLD_SEED "a seed or its cluster is older than release 0.4.0. " RF_UPGRADE_PATHS
+#define ASKED_MAX 64u /* members; RF_EFFECTS_MIN has room for these */
 
 /* Does this node hold data of a cluster whose member table it lost? Another cluster over the same
  * data would have another hash seed, and place every key elsewhere. */
@@ -192,12 +193,10 @@ static bool may_make(const struct rf_control *control)
     return found != 0 && (others || meant) && !lost_members(control) && rf_calls_are_over(control);
 }
 
-/* The number of a founder that cannot change it, or else the highest wish. Beside an earlier release, which does not tell its
- * number, the default stays. */
+/* The number of a founder that cannot change it, or else the highest wish. */
 static uint32_t choose_partitions(const struct rf_control *control)
 {
     uint32_t most = control->config.wished_partitions;
-    bool     all_tell = true;
     for (uint32_t i = 0; i < control->forming.n_seeds; i++) {
         struct rf_partitioning other = control->forming.seeds[i].partitions;
         if (!is_new_node(control, i)) {
@@ -206,10 +205,9 @@ static uint32_t choose_partitions(const struct rf_control *control)
         if (other.n != 0 && other.wished == 0) {
             return other.n;
         }
-        all_tell = all_tell && other.n != 0;
         most = other.wished > most ? other.wished : most;
     }
-    return all_tell ? most : control->config.n_partitions;
+    return most;
 }
 
 /* Asks the host for a start with so many partitions, if this node has another number and can change it. True: one is due. */
@@ -247,10 +245,8 @@ static void make_cluster(struct rf_control *control)
         }
     }
     rf_map_choose_first_region(&map);
-    if (map.features != 0) {
-        map.secret = control->config.secret_check;
-        (void)rf_map_adopt(&map, control->config.files, control->config.n_files, false);
-    }
+    map.secret = control->config.secret_check;
+    (void)rf_map_adopt(&map, control->config.files, control->config.n_files, false);
     rf_maps_begin(control, &map);
 }
 
@@ -489,8 +485,13 @@ static void take_members(struct rf_control *control, const struct rf_message *me
     if (!admitted) {
         return;
     }
-    if (!taken || control->members.self == RF_NO_MEMBER ||
-        !rf_ok(rf_maps_decode(control, reader->rest, &map))) {
+    struct rf_result decoded = taken && control->members.self != RF_NO_MEMBER
+                                   ? rf_maps_decode(control, reader->rest, &map)
+                                   : rf_result(RF_CORRUPT);
+    if (decoded.rc == RF_WRONG_VERSION) {
+        refused(control, rf_slice_str(OLD_SEED));
+    }
+    if (!rf_ok(decoded)) {
         control->cluster = 0; /* not admitted: ask again */
         return;
     }
@@ -543,11 +544,14 @@ void rf_forming_say(struct rf_control *control, const struct rf_message *message
         take_members(control, message, &reader, cluster);
     } else if (control->cluster == 0 && is_seed) {
         struct rf_seed *seed = &control->forming.seeds[message->seed];
-        seed->answered = !reader.bad;
         seed->found = found;
         seed->member = sayer;
-        seed->features = reader.rest.size == 0 ? 0 : rf_get_u32(&reader);
+        seed->features = rf_get_u32(&reader);
         seed->partitions = rf_partitioning_get(&reader);
+        seed->answered = !reader.bad && rf_has_base_features(seed->features);
+        if (!rf_has_base_features(seed->features)) {
+            refused(control, rf_slice_str(OLD_SEED));
+        }
         make_cluster(control);
     }
 }

@@ -100,7 +100,6 @@ struct rf_result rf_control_placed(const struct rf_control *control, struct rf_m
 static void complete_view(const struct rf_map *map, struct rf_view *view)
 {
     view->map_epoch = map->epoch;
-    view->has_completions = (map->features & RF_FEATURE_COMPLETIONS) != 0;
     view->n_departed = 0;
     for (uint32_t m = 0; m < map->n; m++) {
         view->n_departed += map->members[m].state == RF_MEMBER_LEFT;
@@ -484,7 +483,7 @@ uint64_t rf_maps_subject(const struct rf_map *map, const struct rf_map_command *
 bool rf_maps_can_get_features(const struct rf_control *control, const struct rf_map *map)
 {
     return (control->config.features & ~map->features) != 0 &&
-           rf_control_lacks(control, control->config.features, false) == NULL;
+           rf_control_lacks(control, control->config.features) == NULL;
 }
 
 bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits)
@@ -492,11 +491,9 @@ bool rf_maps_extend(struct rf_control *control, struct rf_map *map, bool edits)
     const struct rf_control_config *config = &control->config;
     bool                            changed = rf_maps_can_get_features(control, map);
     if (changed) {
-        map->secret = map->features == 0 ? config->secret_check : map->secret;
         map->features |= config->features;
     }
-    return (map->features != 0 && rf_map_adopt(map, config->files, config->n_files, edits)) ||
-           changed;
+    return rf_map_adopt(map, config->files, config->n_files, edits) || changed;
 }
 
 static bool shrinks_below(const struct rf_map *map, uint32_t owners_min)
@@ -527,7 +524,7 @@ static const char *commit(struct rf_control *control, uint32_t owners_min, struc
 {
     const struct rf_control_config *config = &control->config;
     (void)rf_maps_extend(control, next, false);
-    for (uint32_t t = 0; t < config->n_files && next->features != 0; t++) {
+    for (uint32_t t = 0; t < config->n_files; t++) {
         if (rf_map_table(next, config->files[t].name) != NULL) {
             continue;
         }

@@ -6,8 +6,6 @@
 
 #define ASKED_MAX 8u   /* in a round: a voter has asked all of 1,200 members after 150 rounds */
 #define NAMED_MAX 256u /* members in a question to a collector */
-#define FIRST_RELEASE RF_RELEASE(0, 1, 0)
-#define FIRST_COLLECTING RF_RELEASE(0, 4, 0)
 
 static bool is_known(const struct rf_control *control, const struct rf_node_entry *entry)
 {
@@ -21,21 +19,6 @@ static void ask(struct rf_control *control, const struct rf_node_entry *entry,
     rf_control_send(control, entry->node, RF_MSG_RELEASE, others)->request_id =
         rf_id_pack((struct rf_id){.machine = RF_CONTROL_SHARD,
                                   .generation = (uint32_t)rf_entry_member(entry)->generation});
-}
-
-/* A voter's own answer shows whether it is a collector. Returns whether one was asked. */
-static bool ask_voters(struct rf_control *control)
-{
-    bool has_asked = false;
-    for (uint32_t i = 0; i < control->maps.n_voters; i++) {
-        const struct rf_node_entry *voter =
-            rf_members_by_node(&control->members, control->maps.voters[i]);
-        if (voter != NULL && rf_entry_is_reachable(voter) && !is_known(control, voter)) {
-            ask(control, voter, NULL);
-            has_asked = true;
-        }
-    }
-    return has_asked;
 }
 
 /* @param named gets their ids; NULL: they are asked themselves */
@@ -80,7 +63,7 @@ void rf_releases_round(struct rf_control *control)
         if (named->size != 0) {
             ask(control, rf_members_by_node(&control->members, collector), named);
         }
-    } else if (collector == 0 && control->maps.n_voters != 0 && !ask_voters(control)) {
+    } else if (collector == 0 && control->maps.n_voters != 0) {
         ask_unknown(control, NULL);
     }
 }
@@ -108,15 +91,14 @@ static void answer(struct rf_control *control, const struct rf_message *question
         question->request_id;
 }
 
-/* @param reader has the release and the features; NULL: they are those of the first release */
+/* @param reader has the release and the features */
 static void learn(struct rf_control *control, uint64_t node, uint32_t generation,
                   struct rf_reader *reader)
 {
     struct rf_node_entry *entry = rf_members_by_node(&control->members, node);
-    uint32_t              release = reader != NULL ? rf_get_u32(reader) : FIRST_RELEASE;
-    uint32_t              features = reader != NULL ? rf_get_u32(reader) : 0;
-    if (entry == NULL || (reader != NULL && reader->bad) ||
-        generation != rf_entry_member(entry)->generation ||
+    uint32_t              release = rf_get_u32(reader);
+    uint32_t              features = rf_get_u32(reader);
+    if (entry == NULL || reader->bad || generation != rf_entry_member(entry)->generation ||
         generation == entry->release_generation) {
         return;
     }
@@ -133,8 +115,7 @@ void rf_releases_message(struct rf_control *control, const struct rf_message *me
         return;
     }
     struct rf_reader reader = rf_reader(message->body);
-    learn(control, message->from, rf_id_unpack(message->request_id).generation,
-          message->kind == RF_MSG_RELEASE_ACK ? &reader : NULL);
+    learn(control, message->from, rf_id_unpack(message->request_id).generation, &reader);
     while (!reader.bad && reader.rest.size != 0) {
         uint64_t node = rf_get_u64(&reader);
         uint32_t generation = rf_get_u32(&reader);
@@ -149,11 +130,6 @@ uint32_t rf_control_release(const struct rf_control *control, uint32_t index)
                                           : control->members.entries[index].release;
 }
 
-bool rf_control_uses_collectors(const struct rf_control *control, uint32_t index)
-{
-    return rf_control_release(control, index) >= FIRST_COLLECTING;
-}
-
 uint64_t rf_control_collector(const struct rf_control *control, uint32_t turn)
 {
     uint64_t collectors[RF_VOTERS_MAX];
@@ -162,14 +138,14 @@ uint64_t rf_control_collector(const struct rf_control *control, uint32_t turn)
          i++) {
         const struct rf_node_entry *voter =
             rf_members_find(&control->members, control->maps.voters[i]);
-        if (rf_neighbours_answers(control, voter) && voter->release >= FIRST_COLLECTING) {
+        if (rf_neighbours_answers(control, voter)) {
             collectors[n++] = voter->node;
         }
     }
     return n == 0 ? 0 : collectors[((control->config.self.node >> 8) + turn) % n];
 }
 
-const char *rf_control_lacks(const struct rf_control *control, uint32_t features, bool live_only)
+const char *rf_control_lacks(const struct rf_control *control, uint32_t features)
 {
     const struct rf_members *members = &control->members;
     const struct rf_map     *map = &control->maps.map;
@@ -179,11 +155,11 @@ const char *rf_control_lacks(const struct rf_control *control, uint32_t features
     for (uint32_t i = 0; i < members->n; i++) {
         const struct rf_node_entry *entry = &members->entries[i];
         uint32_t has = i == members->self ? control->config.features : entry->features;
-        if ((has & features) != features && (entry->alive || !live_only)) {
+        if ((has & features) != features) {
             return rf_entry_member(entry)->name;
         }
     }
-    for (uint32_t i = 0; i < map->n && !live_only; i++) { /* owners that this node has not met */
+    for (uint32_t i = 0; i < map->n; i++) { /* owners that this node has not met */
         const struct rf_map_member *member = &map->members[i];
         if (rf_members_by_name(members, member->name) == NULL &&
             !rf_map_is_gone(map, member->node)) {

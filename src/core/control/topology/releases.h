@@ -1,5 +1,5 @@
-/* Which release each member runs, and which features it has (ring/features.h). Entries of gossip cannot say so, because nodes of
- * release 0.1 pass them on. So each member is asked, once in each of its runs: in a large cluster by the voters, which tell the others. */
+/* Which release each member runs, and which features it has (ring/features.h). Each member is asked once in each of its runs:
+ * in a large cluster by the voters, which tell the others. */
 #ifndef RF_CORE_CONTROL_TOPOLOGY_RELEASES_H
 #define RF_CORE_CONTROL_TOPOLOGY_RELEASES_H
 
@@ -16,7 +16,7 @@ struct rf_releases {
 
 /* At each round of gossip: asks some members. */
 void rf_releases_round(struct rf_control *control);
-/* RF_MSG_RELEASE, RF_MSG_RELEASE_ACK, and RF_MSG_UNKNOWN_KIND, which is the answer of release 0.1. */
+/* RF_MSG_RELEASE and RF_MSG_RELEASE_ACK. */
 void rf_releases_message(struct rf_control *control, const struct rf_message *message);
 
 #endif

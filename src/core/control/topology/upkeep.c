@@ -30,33 +30,19 @@ static bool tend(struct rf_control *control, struct rf_map *next, bool tends_vot
     return rf_unfilled_tend(control, next) || changed;
 }
 
-/* A leading voter of release 0.1 gives nobody a vote back, so without features each member asks for its own. */
-static bool wants_vote(const struct rf_control *control)
-{
-    const struct rf_map        *map = &control->maps.map;
-    const struct rf_map_member *self = rf_map_find(map, control->config.self.node);
-    return map->features == 0 && self != NULL && self->silent;
-}
-
 static void look(struct rf_control *control)
 {
     const struct rf_map *map = &control->maps.map;
     bool                 is_first = leads(control);
     struct rf_map        next = {0};
-    bool                 tends_voters =
-        is_first && map->features != 0 && control->now.mono_us >= control->upkeep.voters_us;
-    bool has_files = map->features != 0 && control->config.n_files != 0 &&
-                     control->upkeep.files_at != map->epoch;
-    bool due = tends_voters || has_files || wants_vote(control) || rf_unfilled_is_due(control) ||
+    bool tends_voters = is_first && control->now.mono_us >= control->upkeep.voters_us;
+    bool has_files = control->config.n_files != 0 && control->upkeep.files_at != map->epoch;
+    bool due = tends_voters || has_files || rf_unfilled_is_due(control) ||
                (is_first && rf_maps_can_get_features(control, map));
     if (!due || !rf_maps_has_majority(control) || !rf_ok(rf_map_copy(map, &next))) {
         return;
     }
-    if (wants_vote(control)) {
-        (void)rf_map_hear(&next, control->config.self.node);
-    } else {
-        next.epoch += tend(control, &next, tends_voters);
-    }
+    next.epoch += tend(control, &next, tends_voters);
     rf_proposals_make(control, &next); /* which drops a map of the present epoch */
 }
 

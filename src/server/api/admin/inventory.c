@@ -2,7 +2,6 @@
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/regions.h"
-#include "server/host/releases.h"
 
 static void put_unfilled(struct rf_buf *body, const struct rf_ring *ring,
                          const struct rf_table *table)
@@ -83,7 +82,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     rf_json_u64(&body, "partitions", rf_db_n_partitions(server->db));
     rf_json_bool(&body, "checks_restores", true);
     rf_json_bool(&body, "takes_restored_from",
-                 rf_releases_have(host->releases, RF_FEATURE_RESTORED_FROM));
+                 (atomic_load(&host->base.server->features) & RF_FEATURE_RESTORED_FROM) != 0);
     put_owners(&body, host->shard);
     put_tables(&body, &server->catalog, rf_shard_view(host->shard));
     rf_api_put_roles(&body, &host->live.auth->tokens);

@@ -28,8 +28,7 @@ struct repair_ask {
     bool          full, accept_loss, discard_engine;
     uint64_t      table; /* 0: all */
     enum rf_rc    rc;
-    const char   *detail; /* static, `text`, or NULL */
-    char          text[256];
+    const char   *detail; /* static, or NULL */
     struct rf_buf body;
 };
 
@@ -219,16 +218,6 @@ static bool refuses_discard(struct rf_control_host *host, struct repair_ask *ask
 
 static enum rf_rc write_start(struct rf_control_host *host, struct repair_ask *ask)
 {
-    const char *earlier =
-        ask->accept_loss ? rf_control_lacks(host->control, RF_FEATURE_ACCEPTED_LOSS, true) : NULL;
-    if (earlier != NULL) {
-        snprintf(ask->text, sizeof(ask->text),
-                 "%s runs an earlier release, or has not named its release yet. It could take the "
-                 "accepted loss for deletes, and remove its own rows: upgrade it first",
-                 earlier);
-        ask->detail = ask->text;
-        return RF_CONFLICT;
-    }
     if (ask->discard_engine && refuses_discard(host, ask)) {
         return RF_CONFLICT;
     }

@@ -1,5 +1,5 @@
 /* Asks all owners how they are now. Gossip needs cluster.dead_after to notice a stop, and in a large cluster a report may be minutes old.
- * The questions are /health/ready and /admin/v1/health, which earlier releases answer too. Thread: that of the host. Blocks: no. */
+ * The questions are /health/ready and /admin/v1/health. Thread: that of the host. Blocks: no. */
 #ifndef RF_SERVER_API_ADMIN_ROLL_CALL_H
 #define RF_SERVER_API_ADMIN_ROLL_CALL_H
 

@@ -101,7 +101,7 @@ void rf_feed_cursor_put(struct rf_buf *body, const struct rf_feed_cursor *cursor
     struct rf_buf json = {.failed = cursor->place.failed};
     bool          is_listing = cursor->stage == RF_FEED_IN_LISTING;
     rf_json_open(&json, NULL, "{");
-    /* A reader of release 0.3 knows no stages, and must begin such a listing anew. */
+    /* During a listing, the table is in the member `listed`. */
     rf_json_text(&json, names[TABLE], is_listing ? "" : cursor->table);
     rf_json_name(&json, names[PREFIX]);
     put_bytes(&json, prefix);

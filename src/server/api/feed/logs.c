@@ -1,4 +1,4 @@
-/* The first half of a round: a page of each member's log, by the route that release 0.3 has, too. */
+/* The first half of a round: a page of each member's log. */
 #include <stdio.h>
 
 #include "format/codec.h"
@@ -43,11 +43,10 @@ static void pass_over(struct rf_feed *feed, struct rf_feed_member *member)
 }
 
 /* F9 */
-static void note_lack(struct rf_feed *feed, const struct rf_feed_member *member, bool is_old)
+static void note_lack(struct rf_feed *feed, const struct rf_feed_member *member)
 {
     feed->rc = RF_CHANGE_LOG_OFF;
-    snprintf(feed->detail, sizeof(feed->detail), "%s %s", name_of(feed, member),
-             is_old ? "runs a release without a change log: upgrade it" : RF_KEEPS_NO_LOG);
+    snprintf(feed->detail, sizeof(feed->detail), "%s %s", name_of(feed, member), RF_KEEPS_NO_LOG);
 }
 
 /* ---- Asking ---- */
@@ -83,7 +82,7 @@ static void ask(struct rf_feed *feed, struct rf_feed_member *member)
     if (member->node != rf_db_node(server->db)) {
         is_asked = ask_other(feed, member->node, &position);
     } else if (server->change_log == NULL) {
-        note_lack(feed, member, false);
+        note_lack(feed, member);
     } else {
         struct rf_log_query query = {round->table, &feed->role, &feed->prefix, &position,
                                      round->horizon_ms};
@@ -270,11 +269,8 @@ static void on_page(void *user, uint64_t node, struct rf_slice body)
     }
     round->n_asked--;
     bool is_json = rf_scan_members(body, names, N_NAMES, page);
-    bool is_old =
-        is_json && rf_slice_is(rf_feed_unquoted(page[CODE]), rf_rc_code(RF_ROUTE_NOT_FOUND));
-    if (is_old ||
-        (is_json && rf_slice_is(rf_feed_unquoted(page[CODE]), rf_rc_code(RF_CHANGE_LOG_OFF)))) {
-        note_lack(feed, member, is_old);
+    if (is_json && rf_slice_is(rf_feed_unquoted(page[CODE]), rf_rc_code(RF_CHANGE_LOG_OFF))) {
+        note_lack(feed, member);
     }
     if (!is_json || !take_page(feed, member, page,
                                feed->cursor.stage == RF_FEED_IN_ROUND ? &again : &member->next)) {

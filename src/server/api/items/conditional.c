@@ -30,7 +30,7 @@ static void on_present(struct rf_item_op *op, const struct rf_reply *reply)
                                         rf_slice_str(tag)) != RF_PRECONDITION_HOLDS) {
         rf_api_item_unmet(op, tag);
     } else {
-        rf_op_follow(&op->client, &reply->row, reply->rc == RF_OK);
+        rf_op_follow(&op->client, &reply->row);
         op->on_reply = on_written;
         rf_exchange_repeat(op);
     }

@@ -7,13 +7,11 @@
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
-#include "ring/features.h"
 #include "server/api/item_request.h"
 #include "server/api/items/context.h"
 #include "server/api/items/idempotency.h"
 #include "server/api/items/items.h"
 #include "server/api/table_lookup.h"
-#include "server/host/releases.h"
 #include "server/http/access.h"
 #include "server/http/audit_lines.h"
 #include "server/http/quota.h"
@@ -359,35 +357,24 @@ static bool check_condition(const struct rf_table *table, struct rf_item_request
 }
 
 /* The shard machine checks the table and the time. */
-static bool check_stamp(const struct rf_exchange *exchange, struct rf_item_request *item)
+static bool check_stamp(struct rf_item_request *item)
 {
     if (item->timestamp_ms != 0) {
         item->rc = RF_BAD_REQUEST;
         snprintf(item->detail, sizeof(item->detail),
                  "a write has a timestamp or Ringfort-Stamp, not both");
-    } else if (!rf_releases_have(exchange->host->releases, RF_FEATURE_STAMPS)) {
-        item->rc = RF_STARTING; /* another node may know better already */
-        snprintf(
-            item->detail, sizeof(item->detail),
-            "this node takes Ringfort-Stamp once it knows that all members run release 0.3.0 or later");
     }
     return item->rc == RF_OK;
 }
 
-/* Clients know these refusals by the words Idempotency-Key, as they know those of release 0.3, and send the request without a key. */
 static bool check_key(const struct rf_exchange *exchange, struct rf_item_request *item)
 {
-    const char *why =
-        !item->update && exchange->precondition == NULL ? NULL
-        : item->explain ? "a write with a condition and explain=true takes no Idempotency-Key"
-        : !rf_shard_view(exchange->host->shard)->has_completions
-            ? "updates and writes with a condition take an Idempotency-Key once all members run release 0.4.0 or later"
-            : NULL;
-    if (why != NULL) {
+    if (item->explain && (item->update || exchange->precondition != NULL)) {
         item->rc = RF_BAD_REQUEST;
-        snprintf(item->detail, sizeof(item->detail), "%s", why);
+        snprintf(item->detail, sizeof(item->detail),
+                 "a write with a condition and explain=true takes no Idempotency-Key");
     }
-    return why == NULL;
+    return item->rc == RF_OK;
 }
 
 /* Makes the operation of a request that has been taken apart. False: it is refused, and has its answer. */
@@ -397,8 +384,7 @@ static bool make_op(struct rf_exchange *exchange, struct rf_item_op *op,
     const struct rf_table *table = NULL;
     struct rf_row          row = {0};
     op->exchange = exchange;
-    if (!check_item(op, item, &table) ||
-        (extras->retry.stamp_us != 0 && !check_stamp(exchange, item)) ||
+    if (!check_item(op, item, &table) || (extras->retry.stamp_us != 0 && !check_stamp(item)) ||
         !check_condition(table, item, exchange->precondition) ||
         (extras->retry.key.data != NULL && !check_key(exchange, item)) || !make_row(item, &row) ||
         (item->context.size != 0 && !add_context(item, &row, &extras->context))) {

@@ -10,11 +10,9 @@
 #include "http/json.h"
 #include "io/clock.h"
 #include "plugins/call/conflict.h"
-#include "ring/features.h"
 #include "server/api/items/context.h"
 #include "server/api/items/explain_json.h"
 #include "server/api/items/items.h"
-#include "server/host/releases.h"
 
 #define BODY_KEEP_MAX (256u * 1024)
 
@@ -458,9 +456,8 @@ void rf_api_offer_time(struct rf_exchange *exchange, uint64_t table)
     const struct rf_shard_host *host = exchange->host;
     const struct rf_view       *view = rf_shard_view(host->shard);
     const struct rf_table      *found = view == NULL ? NULL : rf_view_table_by_id(view, table);
-    uint64_t time_us = found != NULL && rf_releases_have(host->releases, RF_FEATURE_STAMPS)
-                           ? rf_shard_stamp_time_us(host->shard, found, rf_clock_wall_us())
-                           : 0;
+    uint64_t                    time_us =
+        found != NULL ? rf_shard_stamp_time_us(host->shard, found, rf_clock_wall_us()) : 0;
     /* After wrong clocks, replicas are unsure for some minutes. A key alone is then the way to replace a version from the future. */
     exchange->time_us =
         time_us / 1000 >= rf_hlc_ms(rf_store_stamp_horizon(host->store)) ? time_us : 0;

@@ -6,9 +6,7 @@
 #include "base/mem.h"
 #include "format/summary.h"
 #include "http/json.h"
-#include "ring/features.h"
 #include "server/api/query.h"
-#include "server/host/releases.h"
 #include "server/api/item_request.h"
 #include "server/api/items/items.h"
 #include "server/api/items/list_place.h"
@@ -389,7 +387,6 @@ static bool begin_list(const struct rf_exchange *exchange, const struct rf_table
     place->role = *exchange->role;
     list->is_outside_role = is_outside(exchange->role, rf_list_key(&keys->prefix));
     place->groups = table->groups;
-    place->adds_check = rf_releases_have(exchange->host->releases, RF_FEATURE_CHECKS);
     place->seed = rf_shard_view(exchange->host->shard)->ring->seed;
     place->pager.at.step.n_partitions = rf_db_n_partitions(exchange->host->base.server->db);
     const char *why = rf_list_place_init(place, keys);

@@ -157,9 +157,7 @@ size_t rf_list_place_cursor(const struct rf_list_place *place,
 {
     const struct rf_page *step = &place->pager.at.step;
     uint8_t              *head = ret_bytes;
-    size_t                n_head = step->order.ranged  ? HEAD_ORDERED
-                                   : place->adds_check ? HEAD_CHECKED
-                                                       : HEAD_UNORDERED;
+    size_t                n_head = step->order.ranged ? HEAD_ORDERED : HEAD_CHECKED;
     size_t                shared = 0;
     head[0] = (uint8_t)(cursor_kind(step) | (step->order.with_key ? CURSOR_WITH_KEY : 0));
     if (step->order.ranged) {
@@ -170,7 +168,7 @@ size_t rf_list_place_cursor(const struct rf_list_place *place,
         head[1] = (uint8_t)step->partition;
         rf_store_le(head + 2, step->token, 8);
         rf_store_le(head + HEAD_UNORDERED, order_check(place), 4);
-        head[0] |= place->adds_check ? CURSOR_CHECKED : 0;
+        head[0] |= CURSOR_CHECKED;
     }
     memcpy(ret_bytes + n_head, place->pager.key.bytes + shared, place->pager.key.size - shared);
     return n_head + place->pager.key.size - shared;

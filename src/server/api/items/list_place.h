@@ -20,8 +20,7 @@ struct rf_list_place {
     struct rf_pager      pager;
     struct rf_role       role; /* of the client: it gets no other keys */
     struct rf_key_groups groups;
-    uint64_t             seed;       /* of tokens */
-    bool                 adds_check; /* to its cursors: all members can read that */
+    uint64_t             seed; /* of tokens */
 };
 
 #define RF_LIST_BAD_CURSOR                                                                         \

@@ -46,7 +46,7 @@ static bool refuse(struct call *call, enum rf_rc rc, const char *reason)
     return refuse_with(call, rc, reason == NULL ? NULL : rf_blob_copy(rf_slice_str(reason)));
 }
 
-/* The plugin's enum rf_reason follows its text and a NUL. So it is remembered for a retry, and a node of 0.3 shows only the text. */
+/* The plugin's enum rf_reason follows its text and a NUL. So it is remembered for a retry. */
 static bool pass_refusal(struct call *call, const struct rf_conflict_reply *reply)
 {
     uint8_t bytes[REASON_MAX] = {0};

@@ -202,6 +202,41 @@ static void votes_survive_restarts(void **state)
     assert_null(cluster->commands[2].why);
 }
 
+/* As before, but the maps in the stored states, also the accepted one, are those of release 0.3.0. */
+static void votes_survive_the_conversion(void **state)
+{
+    struct cluster *cluster = *state;
+    command(cluster, 0, RF_TOPOLOGY_LEAVE, node_id(1));
+    while (cluster->controls[1]->agree.vote.accepted.hlc == 0 ||
+           cluster->controls[1]->agree.n_owed != 0) {
+        deliver_one(cluster);
+    }
+    lose_all(cluster);
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct rf_control *control = cluster->controls[i];
+        struct rf_buf     *accepted = &control->agree.vote.map;
+        struct rf_map      old = {0};
+        if (accepted->size != 0) {
+            rf_store_le(accepted->data + accepted->size - 12, 4095, 4); /* before the secret */
+        }
+        assert_rc_ok(rf_map_copy(&control->maps.map, &old));
+        rf_map_fini(&control->maps.map);
+        control->maps.map = old;
+        control->maps.map.features = 4095;
+        (void)rf_state_touch(control);
+        step(cluster, i, &(struct rf_event){.kind = RF_EV_TICK});
+        end_writes(cluster);
+        lose_all(cluster);
+        restart_stored(cluster, i, 2);
+    }
+    command(cluster, 2, RF_TOPOLOGY_LEAVE, node_id(0));
+    pass(cluster, 5000);
+    assert_one_map(cluster, 3);
+    const struct rf_map *map = rf_control_map(cluster->controls[2]);
+    assert_int_equal(RF_PLAN_LEAVE, rf_map_find(map, node_id(1))->plan);
+    assert_int_equal(RF_FEATURES, map->features);
+}
+
 /* M9: a node uses a new map when it has stored it. */
 static void maps_are_durable_before_use(void **state)
 {
@@ -771,26 +806,19 @@ static void a_node_that_has_left_ends_its_proposal(void **state)
     assert_one_map(cluster, 2);
 }
 
-/* Node 0 stores its state as a member of a recovered cluster from which node 2 has departed. Returns the format. */
-static uint8_t store_after_recovery(struct cluster *cluster, uint32_t features)
+/* Node 0 stores its state as a member of a recovered cluster from which node 2 has departed. */
+static void departed_members_are_stored(void **state)
 {
+    struct cluster    *cluster = *state;
     struct rf_control *control = cluster->controls[0];
     struct rf_event    tick = {.kind = RF_EV_TICK};
     control->maps.map.epoch += RF_MAP_JUMP;
-    control->maps.map.features = features;
     control->calls.departed[0].member = *rf_control_member(control, 2);
     control->calls.n_departed = 1;
     (void)rf_state_touch(control);
     step(cluster, 0, &tick);
     end_writes(cluster);
-    return cluster->stored[0]->data[0];
-}
-
-/* Release 0.3 reads formats up to 4, and a node may go back to it until all members are upgraded. */
-static void departed_members_are_stored_only_after_the_upgrade(void **state)
-{
-    assert_in_range(store_after_recovery(*state, RF_FEATURE_COMPLETIONS - 1), 2, 4);
-    assert_int_equal(5, store_after_recovery(*state, RF_FEATURES));
+    assert_int_equal(5, cluster->stored[0]->data[0]);
 }
 
 static void a_kept_state_of_format_5_opens(void **state)
@@ -815,13 +843,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(changes_reach_all_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_of_two_proposals_wins, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_has_left_ends_its_proposal, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(departed_members_are_stored_only_after_the_upgrade, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(departed_members_are_stored, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_kept_state_of_format_5_opens, set_up, tear_down),
         cmocka_unit_test_setup_teardown(commands_see_the_newest_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_commit_keeps_an_owner_for_each_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(minorities_change_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(votes_survive_restarts, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(votes_survive_the_conversion, set_up, tear_down),
         cmocka_unit_test_setup_teardown(maps_are_durable_before_use, set_up, tear_down),
         cmocka_unit_test_setup_teardown(sleepers_take_the_newest_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_maps_serve_nobody, set_up, tear_down),

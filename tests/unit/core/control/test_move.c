@@ -617,9 +617,10 @@ static void many_records_of_one_token(void **state)
 {
     (void)state;
     struct bench  *bench = begin(3);
-    struct rf_idem idem = {.hash = {1}, .ballot = {rf_hlc_make(1000, 0), 0x100}, .until_ms = 1};
-    struct rf_row  record, row = aged_row(bench, 0, 0, 200000);
-    struct rf_buf  space = {0};
+    struct rf_idem idem = {
+        .hash = {1}, .ballot = {rf_hlc_make(1000, 0), 0x100}, .until_ms = 1, .whole = true};
+    struct rf_row record, row = aged_row(bench, 0, 0, 200000);
+    struct rf_buf space = {0};
     assert_rc_ok(rf_idem_record_make_whole(&idem, RECORD_TOKEN, &row, &space, &record));
     for (uint32_t i = 0; i < NODES; i++) {
         assert_rc_ok(rf_row_copy(&record, &bench->stores[i].record));

@@ -47,7 +47,6 @@ static int set_up(void **state)
     const struct rf_table table = test_table(TABLE);
     (void)set_up_table(state, &table);
     struct bench *bench = *state;
-    set_completions(bench, true);
     n_tries = n_handled = 0;
     for (uint32_t node = 0; node < NODES; node++) {
         queues[node] = (struct rf_fold_queue){.on_end = on_end, .patience_us = 2000000};
@@ -225,7 +224,7 @@ static void accepted_after_a_purged_row(void **state)
         .kind = RF_EV_CLIENT,
         .as.client = {
             .kind = RF_CLIENT_PUT, .table = TABLE, .client = NODES, .row = row_of_size(5)}};
-    rf_op_follow(&event.as.client, &(struct rf_row){.version = {rf_hlc_make(1, 0), 1}}, false);
+    rf_op_follow(&event.as.client, &(struct rf_row){.version = {rf_hlc_make(1, 0), 1}});
     bench->lost = is_commit;
     put_event(bench, 0, 0, &event);
     run_folds(bench);
@@ -309,28 +308,6 @@ static void what_is_forgotten_when(void **state)
     assert_int_equal(1028, update(*state, 1, 1));
 }
 
-/* A row was decided in its version's own agreement. */
-static void the_cluster_gets_completions(void **state)
-{
-    set_completions(*state, false);
-    write_plainly(*state, 0, 5);
-    struct rf_patch *first = stall(*state, 0, is_commit);
-    set_completions(*state, true);
-    assert_int_equal(7, update(*state, 1, 1));
-    assert_int_equal(6, resume(*state, first));
-}
-
-/* A row is proposed there, and comes too late. */
-static void no_agreement_of_the_earlier_kind(void **state)
-{
-    set_completions(*state, false);
-    write_plainly(*state, 0, 5);
-    struct rf_patch *first = stall(*state, 0, is_accept);
-    set_completions(*state, true);
-    assert_int_equal(6, update(*state, 1, 1));
-    assert_int_equal(7, resume(*state, first));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -347,8 +324,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_key_outlasts_an_overtaken_fold, set_up, free_tries),
         cmocka_unit_test_setup_teardown(refusals_in_a_row, set_up, free_tries),
         cmocka_unit_test_setup_teardown(what_is_forgotten_when, set_up, free_tries),
-        cmocka_unit_test_setup_teardown(the_cluster_gets_completions, set_up, free_tries),
-        cmocka_unit_test_setup_teardown(no_agreement_of_the_earlier_kind, set_up, free_tries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,20 +2,16 @@
  * test_keyed.c. A client's strong read is left out: the tests say what it has found. */
 #include "trio_util.h"
 
-static bool has_completions; /* all tests run without them, and with them */
-
 static int set_up(void **state)
 {
     const struct rf_table table = test_table(TABLE);
-    (void)set_up_table(state, &table);
-    set_completions(*state, has_completions);
-    return 0;
+    return set_up_table(state, &table);
 }
 
 static const struct rf_version nothing = {0, 0};
 
-/* A PUT of "key" that follows the version `expects`. With a value that begins with t, the item has a time to live; with l, what the
- * client has read has none. An empty value stands for a refusal with a key. */
+/* A PUT of "key" that follows the version `expects`. With a value that begins with t, the item has a time to live.
+ * An empty value stands for a refusal with a key. */
 static void start(struct bench *bench, uint32_t node, const char *value, struct rf_version expects)
 {
     struct rf_buf bytes = {0};
@@ -31,7 +27,6 @@ static void start(struct bench *bench, uint32_t node, const char *value, struct 
                       .ttl_s = value[0] == 't' ? 1 : 0,
                       .versioning = RF_BY_CONDITION,
                       .expects = expects,
-                      .lasts = value[0] == 'l',
                       .changes_nothing = value[0] == 0,
                       .row = {.key = rf_slice(blob->data, 3),
                               .value = rf_slice(blob->data + 3, blob->size - 3),
@@ -205,7 +200,6 @@ static void an_overdue_row_is_not_completed(void **state)
     bench->lost = NULL;
     table.tombstone_grace_ms = 1000;
     struct rf_view *view = test_view(NODES, &table, 1);
-    view->has_completions = has_completions;
     for (uint32_t node = 1; node < NODES; node++) {
         struct rf_event event = {.kind = RF_EV_VIEW, .as.view = view};
         step(bench, node, &event);
@@ -220,29 +214,19 @@ static void an_overdue_row_is_not_completed(void **state)
     assert_int_equal(RF_OK, write_now(bench, 1, "b", nothing).rc);
 }
 
-/* Without completions, the next version of a lasting item has a record with a whole row. It ends soon after the requests that can ask for it, for there is one
- * for each version, and a new owner copies them all. Method: the coordinator dies before it sends the row. */
-static void a_lasting_item(struct bench *bench, uint64_t later_ms, enum rf_rc expected)
+/* A decided row is completed also when the requests of its time are over. Method: the coordinator dies before it sends the row. */
+static void a_decided_row_outlasts_its_request(void **state)
 {
+    struct bench     *bench = *state;
     struct rf_version before = write_now(bench, 0, "before", nothing).row.version;
     bench->lost = is_commit;
     start(bench, 0, "lost", before);
     run(bench);
     bench->down[0] = true;
     bench->lost = NULL;
-    pass(bench, later_ms);
-    assert_int_equal(expected, write_now(bench, 1, "later", before).rc);
-    assert_value(bench, 1, expected == RF_OK ? "later" : "lost");
-}
-
-static void requests_under_way_are_remembered(void **state)
-{
-    a_lasting_item(*state, 3900, RF_PRECONDITION_FAILED); /* two request timeouts */
-}
-
-static void records_of_lasting_items_end(void **state)
-{
-    a_lasting_item(*state, 4700, has_completions ? RF_PRECONDITION_FAILED : RF_OK);
+    pass(bench, 4700);
+    assert_int_equal(RF_PRECONDITION_FAILED, write_now(bench, 1, "later", before).rc);
+    assert_value(bench, 1, "lost");
 }
 
 /* Replicas know from its record that there was a lock, and have forgotten the lock itself, which has expired. The next client's
@@ -417,23 +401,6 @@ static void a_winner_with_one_receipt(void **state)
     assert_int_equal(RF_OK, bench->replies[0].rc);
 }
 
-/* A row is decided in its version's own agreement. Then the common one gets a higher ballot, and the cluster gets completions. */
-static void two_agreements_before_completions(void **state)
-{
-    struct bench *bench = *state;
-    set_completions(bench, false);
-    struct rf_version before = write_now(bench, 0, "before", nothing).row.version;
-    bench->lost = is_commit;
-    start(bench, 0, "lucky", before);
-    run(bench);
-    bench->down[0] = true;
-    bench->lost = NULL;
-    assert_int_equal(RF_PRECONDITION_FAILED, write_now(bench, 1, "b", nothing).rc);
-    set_completions(bench, has_completions);
-    assert_int_equal(RF_PRECONDITION_FAILED, write_now(bench, 1, "late", before).rc);
-    assert_value(bench, 1, "lucky");
-}
-
 static bool is_of_node_0(const struct delivery *one)
 {
     return one->from == 0 || one->to == 0;
@@ -443,7 +410,6 @@ static bool is_of_node_0(const struct delivery *one)
 static void a_promise_from_before_the_row(void **state)
 {
     struct bench *bench = *state;
-    set_completions(bench, true);
     bench->lost = is_commit;
     start(bench, 2, "a", nothing);
     run(bench);
@@ -477,8 +443,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_expired_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_overdue_row_is_not_completed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dies_before_the_rows, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(requests_under_way_are_remembered, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(records_of_lasting_items_end, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_decided_row_outlasts_its_request, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_forgotten_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_loser_does_not_return, set_up, tear_down),
         cmocka_unit_test_setup_teardown(replaced_once, set_up, tear_down),
@@ -487,9 +452,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_winner_that_gave_way, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_promise_from_before_the_row, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_winner_with_one_receipt, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(two_agreements_before_completions, set_up, tear_down),
     };
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    has_completions = true;
-    return failed + cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

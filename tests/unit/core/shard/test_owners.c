@@ -245,8 +245,8 @@ static void lists(struct bench *bench, uint32_t node, const char *value, bool as
     rf_buf_fini(&rows);
 }
 
-/* Only their values decide between two rows with one timestamp, so the listing ends before that key. The whole row from an earlier
- * release equals its summary, and the row of an arriving owner does not count. */
+/* Only their values decide between two rows with one timestamp, so the listing ends before that key. The row of
+ * an arriving owner does not count. */
 static void listings_of_keys_need_values_for_a_tie(void **state)
 {
     struct bench       *bench = *state;
@@ -257,7 +257,7 @@ static void listings_of_keys_need_values_for_a_tie(void **state)
         request(bench, op, "!", "");
         lists(bench, 4, "arriving", true);
         lists(bench, 2, "one", true);
-        lists(bench, 3, differ ? "two" : "one", false);
+        lists(bench, 3, differ ? "two" : "one", true);
         assert_int_equal(1, bench->n_replies);
         assert_int_equal(RF_OK, bench->reply.rc);
         assert_int_equal(differ ? RF_PAGE_CLASH : RF_PAGE_PARTITION, bench->reply.end);
@@ -274,9 +274,9 @@ static void a_tie_does_not_pass_the_start_of_a_range(void **state)
         assert_true(listing.step.order.with_key && !rf_listing_is_over(&listing));
         request(bench, (struct rf_client_op){.kind = RF_CLIENT_LIST, .list.page = listing.step},
                 "k", "");
-        lists(bench, 4, "arriving", false);
-        lists(bench, 2, "one", false);
-        lists(bench, 3, "two", false);
+        lists(bench, 4, "arriving", listing.step.summaries);
+        lists(bench, 2, "one", listing.step.summaries);
+        lists(bench, 3, "two", listing.step.summaries);
         assert_int_equal(1, bench->n_replies);
         rf_listing_advance(&listing, &bench->reply, 0, 10);
     }
