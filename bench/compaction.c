@@ -119,7 +119,7 @@ static void sample_disk(struct bench *bench)
 
 /* ---- Ringfort ----------------------------------------------------------------------------- */
 
-/* A running background job, as in the server (src/server/host/background.c). */
+/* A running background job, as in the server (src/server/host/shard/background.c). */
 struct worker {
     uv_thread_t    thread;
     uv_sem_t       start;

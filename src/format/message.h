@@ -46,8 +46,8 @@ enum rf_message_kind {
     RF_MSG_RATE_ACK = 46,
     RF_MSG_RELEASE = 47, /* which release do you run, with which features? */
     RF_MSG_RELEASE_ACK = 48,
-    RF_MSG_REPORT = 49,  /* for the host, without an answer: server/host/reports.h */
-    RF_MSG_RELOAD = 50,  /* for the host, also its answer: server/host/plugin_reload.h */
+    RF_MSG_REPORT = 49,  /* for the host, without an answer: server/host/control/reports.h */
+    RF_MSG_RELOAD = 50,  /* for the host, also its answer: server/host/control/plugin_reload.h */
     RF_MSG_COLLECT = 51, /* a report for a collector, which answers with those of others */
     RF_MSG_COLLECT_ACK = 52,
     RF_MSG_CHECKPOINT =

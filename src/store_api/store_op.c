@@ -82,6 +82,14 @@ struct rf_blob *rf_store_done_blob(const struct rf_store_done *done)
     }
 }
 
+uint64_t rf_store_op_value_size(const struct rf_store_op *op)
+{
+    return op->kind == RF_STORE_APPLY    ? op->as.apply.row.value.size
+           : op->kind == RF_STORE_ACCEPT ? op->as.paxos.row.value.size
+           : op->kind == RF_STORE_UPDATE ? op->as.update.row.value.size
+                                         : 0;
+}
+
 struct rf_slice rf_store_op_key(const struct rf_store_op *op)
 {
     switch ((int)op->kind) {

@@ -109,7 +109,7 @@ enum rf_trace_wish {
     RF_TRACE_QUEUED /* ON, set by a store: it waited */
 };
 
-/* A request to be notified of the next write. The host registers it (server/host/watches.h) before
+/* A request to be notified of the next write. The host registers it (server/host/shard/watches.h) before
  * it submits the operation. To a store it says that the operation will be repeated. */
 struct rf_store_watch {
     bool     wanted;
@@ -149,7 +149,7 @@ struct rf_apply_op {
     /* The row is a set of siblings older than tombstone_grace: TOO_OLD if it would bring back a
      * value. */
     bool late;
-    /* Set by the host for prefix watches (server/host/watches.h), and returned to it. */
+    /* Set by the host for prefix watches (server/host/shard/watches.h), and returned to it. */
     uint64_t other_prefixes;
     /* Likewise, for watches of the key: its rf_item_hash. */
     uint64_t item;
@@ -540,6 +540,8 @@ void rf_store_op_drop(struct rf_store_op *op);
 
 /* The key of an operation on a key. */
 struct rf_slice rf_store_op_key(const struct rf_store_op *op);
+/* Returns the size of the value that the operation logs; 0: it has none. */
+uint64_t rf_store_op_value_size(const struct rf_store_op *op);
 /* The operation's idempotency key; NULL: it has none. */
 const struct rf_idem *rf_store_op_idem(const struct rf_store_op *op);
 /* RF_TRACE_OFF for kinds that cannot be traced. */

@@ -1,6 +1,6 @@
 /* How many requests the whole cluster gets that one limit of the request rate is about. Each node reports to a *counter* how many came to
  * it. The counter is the same live member for all nodes, another one for each limit, and answers with the sum. From that each node
- * knows its share of the limit (server/host/rates.h).
+ * knows its share of the limit (server/host/control/rates.h).
  *
  * Body of RF_MSG_RATE: u64 id of the limit, varint requests. Of RF_MSG_RATE_ACK: u64 id, varint requests of all nodes per second. */
 #ifndef RF_CORE_CONTROL_RATES_H

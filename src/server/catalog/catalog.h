@@ -1,5 +1,5 @@
 /* The catalog: this node's tables with their plugins and hooks, the schema that the cluster has agreed on, and the roles. It knows no
- * threads. The control thread changes it, and host/apply_map.c tells the shards. */
+ * threads. The control thread changes it, and host/control/apply_map.c tells the shards. */
 #ifndef RF_SERVER_CATALOG_CATALOG_H
 #define RF_SERVER_CATALOG_CATALOG_H
 

@@ -1,6 +1,6 @@
 /* The tables of a node. Each name has one slot, which points to the table's current definition. Definitions are reference counted, and
  * the control thread replaces them as a whole. Other threads read a slot without a lock or a reference, and may use the definition
- * until the end of their loop's turn: host/apply_map.c holds a reference to a replaced one for that long. */
+ * until the end of their loop's turn: host/control/apply_map.c holds a reference to a replaced one for that long. */
 #ifndef RF_SERVER_CATALOG_TABLE_SLOTS_H
 #define RF_SERVER_CATALOG_TABLE_SLOTS_H
 
@@ -46,7 +46,7 @@ struct rf_table_slot {
     bool                        has_other_file; /* at the start: a file of the table is ignored */
     _Atomic bool
         other_placement;    /* the file in plugins.dir cannot take the place of the one in use */
-    struct rf_rate   rate;  /* host/rates.h */
+    struct rf_rate   rate;  /* host/control/rates.h */
     _Atomic uint64_t bytes; /* of its rows on this node, renewed once a second */
 };
 

@@ -4,98 +4,32 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/fixed.h"
 #include "core/own_rows.h"
 #include "io/clock.h"
 #include "io/headroom.h"
-#include "io/fs_posix.h"
 #include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
 #include "io/resolver.h"
-#include "server/host/apply_map.h"
-#include "server/host/directory_check.h"
+#include "server/host/control/apply_map.h"
+#include "server/host/control/deactivation.h"
+#include "server/host/control/directory_check.h"
+#include "server/host/control/peers.h"
+#include "server/host/control/views.h"
+#include "server/host/shard/stats.h"
 #include "server/host/shard_host.h"
-#include "server/host/rates.h"
-#include "server/host/releases.h"
-#include "server/host/reload.h"
-#include "server/host/stop.h"
-#include "storage/file/whole_file.h"
+#include "server/host/control/rates.h"
+#include "server/host/control/region_change.h"
+#include "server/host/control/releases.h"
+#include "server/host/control/reload.h"
+#include "server/host/control/stop.h"
+#include "server/host/threads/events.h"
 
 #define EFFECTS_MAX 512u
 
 /* ---- Effects ------------------------------------------------------------------------------ */
-
-/* Returns a copy that lives as long as the links, which find each other by their addresses. NULL without memory. */
-static const char *keep_address(struct rf_control_host *host, const char *address)
-{
-    char **known = (char **)(void *)host->addresses.data;
-    for (size_t i = 0; i < host->addresses.size / sizeof(*known); i++) {
-        if (strcmp(known[i], address) == 0) {
-            return known[i];
-        }
-    }
-    char *copy = rf_buf_reserve(&host->addresses, sizeof(copy)) == NULL
-                     ? NULL
-                     : rf_mem_alloc(strlen(address) + 1);
-    if (copy != NULL) {
-        memcpy(copy, address, strlen(address) + 1);
-        rf_buf_append(&host->addresses, (const void *)&copy, sizeof(copy));
-    }
-    return copy;
-}
-
-/* An operator waits for changes of the map and of plugins, and clients for their share of a rate. */
-static enum rf_dial_lane lane_of(const struct rf_message *message)
-{
-    enum rf_message_kind kind = message->kind;
-    if (message->is_urgent || kind == RF_MSG_MAP || kind == RF_MSG_RELOAD || kind == RF_MSG_RATE) {
-        return RF_DIAL_URGENT;
-    }
-    return kind == RF_MSG_PROBE ? RF_DIAL_DOUBTFUL : RF_DIAL_ROUTINE;
-}
-
-static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_kind kind,
-                       const struct rf_effect *effect)
-{
-    rf_assert(to < host->base.server->n_shards);
-    struct rf_blob *blob = rf_message_frame(&effect->as.message);
-    struct rf_mail  mail = {
-         .kind = kind,
-         .as.frame = {.node = effect->node,
-                      .link = effect->as.message.link,
-                      .blob = blob,
-                      .text = effect->text,
-                      .lane = lane_of(&effect->as.message)},
-    };
-    if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
-        rf_blob_drop(blob);
-    }
-}
-
-void rf_control_host_send(struct rf_control_host *host, uint64_t node,
-                          const struct rf_message *message)
-{
-    struct rf_effect effect = {.kind = RF_FX_SEND, .node = node, .as.message = *message};
-    mail_frame(host, rf_link_thread(host->base.server, node), RF_MAIL_SEND, &effect);
-}
-
-void rf_control_host_answer(struct rf_control_host *host, const struct rf_message *message)
-{
-    struct rf_effect effect = {.kind = RF_FX_ANSWER, .as.message = *message};
-    mail_frame(host, rf_link_handle_thread(message->link), RF_MAIL_ANSWER, &effect);
-}
-
-static void send_to_address(struct rf_control_host *host, struct rf_effect *effect)
-{
-    uint64_t hash = rf_hash64(rf_slice_str(effect->text), 0);
-    effect->text = keep_address(host, effect->text);
-    if (effect->text != NULL) {
-        mail_frame(host, (uint32_t)(hash % host->base.server->n_shards), RF_MAIL_SEND_ADDR, effect);
-    }
-}
 
 static void do_store(struct rf_control_host *host, struct rf_store_op *op)
 {
@@ -106,163 +40,12 @@ static void do_store(struct rf_control_host *host, struct rf_store_op *op)
     }
 }
 
-static const char *placement_of(const struct rf_server *server, const char *table)
-{
-    const struct rf_server_table *found = rf_catalog_find(&server->catalog, table);
-    rf_assert(found != NULL);
-    return found->config.placement.plugin;
-}
-
-/* A table whose placement plugin answered wrongly keeps its replicas: the plugin is not called
- * for it again. */
-static void disable_placements(struct rf_control_host *host, const struct rf_view *view)
-{
-    for (uint32_t t = 0; t < host->n_tables; t++) {
-        const struct rf_table *table = &view->tables[t];
-        if (!table->misplaced || host->tables[t].misplaced) {
-            continue;
-        }
-        host->tables[t].misplaced = true;
-        rf_log(
-            RF_LOG_ERROR, "plugin_disabled",
-            "table=%s plugin=%s text=\"the placement plugin failed, or chose a node that it was not "
-            "shown, or one twice; it is not asked again before `ringfort plugin enable`, a new version or a restart. %s\"",
-            table->name, placement_of(host->base.server, table->name),
-            table->side[0].serving != NULL ? "The table keeps the replicas agreed on last"
-                                           : "The table has no replicas and is not served");
-    }
-}
-
-static void log_refusal(struct rf_control_host *host, const char *why)
-{
-    if (strcmp(host->refused, why) != 0) {
-        snprintf(host->refused, sizeof(host->refused), "%s", why);
-        rf_log(RF_LOG_ERROR, "cluster_refuses", "text=\"%s\"", why);
-        atomic_store(&host->base.server->refused, true);
-    }
-}
-
-/* With another secret all keys would be looked for in the wrong places. */
-static bool has_right_secret(struct rf_control_host *host)
-{
-    const struct rf_map *map = rf_control_map(host->control);
-    bool                 right =
-        map->epoch == 0 || map->secret == rf_fixed_secret_check(host->base.server->hash_secret);
-    if (!right) {
-        log_refusal(host, "the cluster's rows were placed with another hash secret: set "
-                          "cluster.hash_secret_file back, and restart the node");
-    }
-    return right;
-}
-
-static bool pass(struct rf_task *task, struct rf_thread *thread)
-{
-    (void)task;
-    (void)thread;
-    return true;
-}
-
-static void view_arrived(struct rf_task *task, struct rf_thread *thread)
-{
-    struct rf_control_host *host = (struct rf_control_host *)thread;
-    (void)task;
-    rf_assert(host->views_under_way != 0);
-    if (--host->views_under_way == 0 && !host->stopping) {
-        rf_topology_watch(host);
-    }
-}
-
-/* Tasks keep their order, so an empty one comes back when the shard has the view. */
-static void send_view(struct rf_control_host *host, uint32_t shard, struct rf_view *view)
-{
-    struct rf_event event = {.kind = RF_EV_VIEW, .as.view = rf_view_take(view)};
-    host->view_missing |= !rf_shard_host_send_event(&host->base, shard, &event);
-    struct rf_task *receipt = RF_NEW(struct rf_task);
-    if (receipt != NULL) {
-        *receipt = (struct rf_task){.run = pass, .done = view_arrived};
-        host->views_under_way++;
-        rf_task_send(&host->base, shard, receipt);
-    }
-}
-
-static void publish(struct rf_control_host *host)
-{
-    struct rf_server *server = host->base.server;
-    struct rf_view   *view = NULL;
-    uint64_t          seed = rf_token_seed(rf_control_cluster(host->control), server->hash_secret);
-    if (!has_right_secret(host)) {
-        return;
-    }
-    bool has_tables = rf_apply_tables(host);
-    rf_server_keep_fixed(server);
-    rf_apply_rights(host);
-    rf_db_set_token_seed(server->db, seed);
-    host->view_missing = !rf_ok(
-        rf_control_view(host->control, seed, host->tables, host->n_tables, host->view, &view));
-    if (host->view_missing) {
-        rf_log(RF_LOG_ERROR, "ring_not_built", "text=\"out of memory; the node tries again\"");
-        return;
-    }
-    rf_assert(view->n_tables == host->n_tables);
-    view->abstains = !rf_control_counts(host->control);
-    if (host->view == NULL) {
-        rf_reports_begin(host);
-        rf_plugin_reload_begin(host);
-    }
-    disable_placements(host, view);
-    rf_server_restored_view(&host->base, host->view, view);
-    atomic_store(&server->cluster, rf_control_cluster(host->control));
-    atomic_store(&server->state_lost, false);
-    atomic_store(&server->refused, false);
-    rf_log(RF_LOG_INFO, "ring", "members=%u owners=%u tokens=%u digest=%016llx",
-           view->ring->n_members, view->ring->n_owners, view->ring->n_tokens,
-           (unsigned long long)view->ring->digest);
-    for (uint32_t s = 0; s < server->n_shards; s++) {
-        send_view(host, s, view);
-    }
-    struct rf_event event = {
-        .kind = RF_EV_VIEW, .now = rf_clock_now(), .as.view = rf_view_take(view)};
-    rf_queue_push(&host->queue, &event); /* the machine runs until its queue is empty */
-    rf_view_drop(host->view);
-    host->view = view;
-    host->view_missing |= !has_tables;
-}
-
-bool rf_control_host_place_again(struct rf_task *task, struct rf_thread *thread)
-{
-    struct rf_control_host *host = (struct rf_control_host *)thread;
-    bool                    any = false;
-    (void)task;
-    for (uint32_t t = 0; t < host->n_tables; t++) {
-        any = any || host->tables[t].misplaced;
-        host->tables[t].misplaced = false;
-    }
-    if (any) {
-        publish(host);
-    }
-    return true;
-}
-
-static const struct rf_member *member_of(const struct rf_control_host *host, uint64_t node)
-{
-    static const struct rf_member nobody = {.name = "?", .peer_addr = "?"};
-    uint32_t                      i = 0;
-    return rf_control_find(host->control, node, &i) ? rf_control_member(host->control, i) : &nobody;
-}
-
-/* Gossip forgets a node as soon as its successor has its name; the map keeps it while it is being replaced. */
-const char *rf_control_host_name(const struct rf_control_host *host, uint64_t node)
-{
-    const struct rf_map_member *in_map = rf_map_find(rf_control_map(host->control), node);
-    return in_map != NULL ? in_map->name : member_of(host, node)->name;
-}
-
 /* To the machines of all shards. */
 static void send_for_others(struct rf_control_host *host, const struct rf_effect *effect)
 {
     struct rf_event event = rf_event_for_others(effect);
     for (uint32_t s = 0; s < host->base.server->n_shards; s++) {
-        rf_shard_host_send_event(&host->base, s, &event);
+        rf_thread_send_event(&host->base, s, &event);
     }
 }
 
@@ -363,20 +146,20 @@ static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
 {
     switch (effect->kind) {
     case RF_FX_SEND:
-        mail_frame(host, rf_link_thread(host->base.server, effect->node), RF_MAIL_SEND, effect);
+        rf_control_host_send(host, effect->node, &effect->as.message);
         rf_blob_drop(effect->as.message.row.blob);
         break;
     case RF_FX_SEND_ADDR:
-        send_to_address(host, effect);
+        rf_control_host_send_to_address(host, effect);
         break;
     case RF_FX_ANSWER:
-        mail_frame(host, rf_link_handle_thread(effect->as.message.link), RF_MAIL_ANSWER, effect);
+        rf_control_host_answer(host, &effect->as.message);
         break;
     case RF_FX_STORE:
         do_store(host, &effect->as.store);
         break;
     case RF_FX_PUBLISH:
-        publish(host);
+        rf_views_publish(host);
         break;
     case RF_FX_ALIVE:
         log_alive(host, effect);
@@ -394,7 +177,7 @@ static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
         send_for_others(host, effect);
         break;
     case RF_FX_REFUSED:
-        log_refusal(host, effect->text);
+        rf_views_log_refusal(host, effect->text);
         break;
     case RF_FX_TOPOLOGY:
         rf_topology_done(host, effect->as.ticket, effect->text);
@@ -404,7 +187,8 @@ static void do_effect(struct rf_control_host *host, struct rf_effect *effect)
             RF_LOG_WARN, "node_moved",
             "peer=%s address=%s text=\"the node was started at another address; if it still runs at "
             "the former one, its data directory was copied\"",
-            rf_control_host_name(host, effect->node), member_of(host, effect->node)->peer_addr);
+            rf_control_host_name(host, effect->node),
+            rf_control_host_member(host, effect->node)->peer_addr);
         break;
     case RF_FX_TWIN:
     case RF_FX_TWIN_FIRST:
@@ -533,6 +317,10 @@ static void run_machine(struct rf_control_host *host)
     atomic_store(&host->hints_failed, stats.hints_failed);
     atomic_store(&host->hints_damaged, stats.hints_damaged);
     log_damaged_hints(host, stats.hints_damaged);
+    if (host->view != NULL && !host->has_had_view) {
+        host->has_had_view = true;
+        rf_plugin_reload_begin(host);
+    }
     rf_directory_check_watch(host);
     watch_rival(host);
     watch_split(host);
@@ -544,23 +332,6 @@ static void run_machine(struct rf_control_host *host)
 }
 
 /* ---- Mail, timer, signals ----------------------------------------------------------------- */
-
-void rf_server_keep_fixed(struct rf_server *server)
-{
-    struct rf_result kept = rf_result(RF_OK);
-    if (server->catalog.fixed_changed) {
-        kept = rf_whole_file_write(rf_fs_posix(), server->config.node.data_dir, RF_FIXED_FILE,
-                                   rf_buf_slice(&server->catalog.fixed));
-        server->catalog.fixed_changed = false;
-    }
-    if (!rf_ok(kept)) {
-        rf_log(
-            RF_LOG_ERROR, "fixed_not_written",
-            "why=\"%s\" text=\"%s/" RF_FIXED_FILE " cannot be written; it is tried again at the "
-            "next start. Until then a change of settings that decide where data lies is not noticed\"",
-            rf_rc_text(kept.rc), server->config.node.data_dir);
-    }
-}
 
 /* Writes the cluster's id into the node's identity file, if it is not there yet. on_mail calls this after every completion with
  * RF_STORE_STORED, such as that of the cluster's state. */
@@ -602,18 +373,19 @@ static void on_mail(struct rf_thread *thread, struct rf_mail *mail)
     } else if (event.as.message.kind == RF_MSG_REPORT || event.as.message.kind == RF_MSG_COLLECT ||
                event.as.message.kind == RF_MSG_COLLECT_ACK) {
         rf_reports_take(host, &event.as.message);
-        rf_restored_rights_hear(host);
+        rf_deactivation_hear(host);
         rf_blob_drop(event.as.message.row.blob);
         return;
-    } else if (rf_restored_rights_defer_admission(host, &event.as.message)) {
+    } else if (rf_deactivation_defer_admission(host, &event.as.message)) {
         rf_blob_drop(event.as.message.row.blob);
         return;
     }
     rf_control_host_event(host, &event);
 }
 
-void rf_control_host_event(struct rf_control_host *host, struct rf_event *event)
+static void on_event(struct rf_thread *thread, struct rf_event *event)
 {
+    struct rf_control_host *host = (struct rf_control_host *)thread;
     event->now = rf_clock_now();
     rf_queue_push(&host->queue, event);
     run_machine(host);
@@ -624,12 +396,6 @@ static void on_timer(struct rf_thread *thread)
     struct rf_control_host *host = (struct rf_control_host *)thread;
     struct rf_event         tick = {.kind = RF_EV_TICK};
     rf_control_host_event(host, &tick);
-}
-
-void rf_control_host_publish(struct rf_control_host *host)
-{
-    publish(host);
-    on_timer(&host->base); /* the machine takes the view */
 }
 
 bool rf_control_host_accept_clock(struct rf_task *task, struct rf_thread *thread)
@@ -679,6 +445,14 @@ static void log_name(const char *address, const struct rf_resolved *resolved)
     }
 }
 
+static uint64_t find_topology_alarms(const struct rf_control_host *host)
+{
+    char why[320];
+    bool stuck = rf_map_is_moving(rf_control_map(host->control)) && rf_topology_is_stuck(host, why);
+    return (stuck ? RF_ALARM_CHANGE_STUCK : 0) |
+           (rf_region_needs_rebuild(host) ? RF_ALARM_REGION_DAMAGED : 0);
+}
+
 static void on_watch(uv_timer_t *timer)
 {
     struct rf_control_host *host = timer->data;
@@ -696,18 +470,18 @@ static void on_watch(uv_timer_t *timer)
     rf_shard_host_take_latencies(host->base.server, &latencies);
     rf_repairs_tick(host, &latencies);
     rf_plugin_reload_tick(host);
-    rf_reports_tick(host, &latencies);
+    rf_reports_tick(host, &latencies, find_topology_alarms(host));
     rf_resolver_report(log_name);
     log_forgotten(host);
     rf_topology_watch(host);
     if (host->view_missing) {
-        publish(host);
+        rf_views_publish(host);
     }
-    /* Repeats the call in `publish`, which may have found no memory. Not before the first view: the map from the disk may still
+    /* Repeats the call in rf_views_publish, which may have found no memory. Not before the first view: the map from the disk may still
      * have bearer tokens that were revoked since. */
     if (host->view != NULL) {
         rf_apply_rights(host);
-        rf_restored_rights_tick(host);
+        rf_deactivation_tick(host);
     }
 }
 
@@ -816,6 +590,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
     RF_TRY(rf_thread_init(&host->base, server, server->n_shards));
     RF_TRY(rf_reports_init(&host->reports));
     host->base.on_mail = on_mail;
+    host->base.on_event = on_event;
     host->base.on_timer = on_timer;
     host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);
     host->tables = RF_NEW_ARRAY(struct rf_table, RF_TABLE_SLOTS);

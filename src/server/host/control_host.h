@@ -3,12 +3,12 @@
 #define RF_SERVER_HOST_CONTROL_HOST_H
 
 #include "io/heap.h"
-#include "server/host/plugin_reload.h"
-#include "server/host/repairs.h"
-#include "server/host/reports.h"
-#include "server/host/seed_names.h"
+#include "server/host/control/plugin_reload.h"
+#include "server/host/control/repairs.h"
+#include "server/host/control/reports.h"
+#include "server/host/control/seed_names.h"
 #include "server/host/server.h"
-#include "server/host/topology.h"
+#include "server/host/control/topology.h"
 
 struct rf_control_host {
     struct rf_thread         base; /* first: the thread's callbacks cast back */
@@ -26,8 +26,9 @@ struct rf_control_host {
     struct rf_map_table
                    *files; /* RF_TABLES_MAX: this node's, for the map; their texts are borrowed */
     uint32_t        n_files;
-    const char     *unusable;        /* a table that this node cannot use; NULL: none */
-    struct rf_view *view;            /* the last one that was published; one reference, or NULL */
+    const char     *unusable; /* a table that this node cannot use; NULL: none */
+    struct rf_view *view;     /* the last one that was published; one reference, or NULL */
+    bool            has_had_view;
     bool            view_missing;    /* a thread lacks the newest view, for want of memory */
     uint32_t        views_under_way; /* to shard threads that have not run since */
     uv_signal_t     sigterm, sigint, sighup;
@@ -43,7 +44,7 @@ struct rf_control_host {
     enum rf_storage_state storage; /* of this node, in the last event to the machine */
     char                  refused[256]; /* why the cluster refuses this node, as logged last */
     struct rf_buf         addresses;    /* char * each: those that links were dialed to, and keep */
-    uint64_t              release_news; /* host/releases.c: what the shards have got */
+    uint64_t              release_news; /* host/control/releases.c: what the shards have got */
     uint64_t              forgotten_logged; /* rows_forgotten in the last log line about them */
     bool                  is_split;         /* the log has said so */
     uint64_t              damages_logged;   /* hints_damaged in the last log line about them */
@@ -53,25 +54,10 @@ struct rf_control_host {
 
 RF_CHECKED struct rf_result rf_control_host_init(struct rf_control_host *host,
                                                  struct rf_server *server, char ret_why[256]);
-/* Hands the machine an event and carries out what it wants. Thread: control. */
-void rf_control_host_event(struct rf_control_host *host, struct rf_event *event);
-/* Builds a view of the tables as they are now, and hands it out. Not during a step of the machine. Thread: control. */
-void rf_control_host_publish(struct rf_control_host *host);
-/* Sends a message of the host, which is borrowed. It may be lost. Thread: control. */
-void rf_control_host_send(struct rf_control_host *host, uint64_t node,
-                          const struct rf_message *message);
-/* The same on the link that the message names. */
-void rf_control_host_answer(struct rf_control_host *host, const struct rf_message *message);
-/* Name of a member; "?" when there is none with that id. Borrowed until the next event. Thread: control. */
-const char *rf_control_host_name(const struct rf_control_host *host, uint64_t node);
 /* Runs the control thread on the calling (main) thread, until the server has stopped. */
 void rf_control_host_run(struct rf_control_host *host);
 /* The run function of a task: an operator says that this node's clock is right. */
 bool rf_control_host_accept_clock(struct rf_task *task, struct rf_thread *thread);
-/* Begins to stop the node as SIGTERM does, unless it stops already. Thread: control. */
-void rf_control_host_drain(struct rf_control_host *host);
-/* The run function of a task: asks the placement plugins again that have failed. */
-bool rf_control_host_place_again(struct rf_task *task, struct rf_thread *thread);
 void rf_control_host_fini(struct rf_control_host *host);
 
 #endif

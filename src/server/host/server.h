@@ -8,11 +8,12 @@
 #include "config/tokens.h"
 #include "core/control/control.h"
 #include "core/shard/shard.h"
+#include "io/clock.h"
 #include "server/catalog/catalog.h"
-#include "server/host/audit_file.h"
-#include "server/host/thread.h"
-#include "server/host/restored.h"
-#include "server/host/restored_rights.h"
+#include "server/host/audit/audit_file.h"
+#include "server/host/threads/thread.h"
+#include "server/host/control/restored.h"
+#include "server/host/control/restored_rights.h"
 #include "storage/db.h"
 
 /* ---- Tables ------------------------------------------------------------------------------- */
@@ -118,15 +119,21 @@ struct rf_server {
     struct rf_restored_rights restored_rights; /* the control thread's */
 };
 
+/* The configuration of the last reload, or else that of the start. Thread: control's. */
+static inline const struct rf_node_config *rf_server_config(const struct rf_server *server)
+{
+    return server->watched.config == NULL ? &server->config : server->watched.config;
+}
+
+/* Seconds until `tls_end`; 0 when that has passed. Thread: any. */
+static inline int64_t rf_tls_left_s(const struct rf_server *server)
+{
+    int64_t left_s = atomic_load(&server->tls_end.at_s) - (int64_t)(rf_clock_now().wall_ms / 1000);
+    return left_s < 0 ? 0 : left_s;
+}
+
 /* Starts everything and runs until SIGTERM or SIGINT. Returns the exit code:
  * 0 stopped as asked, 1 failed, 2 the configuration is wrong (all problems printed). */
 int rf_server_run(const char *config_path);
-
-/* Writes the settings that the directory's data depends on (config/fixed.h), if the catalog has
- * new ones. Call it only when the node belongs to a cluster. Thread: control's. Blocks. */
-void rf_server_keep_fixed(struct rf_server *server);
-
-/* The thread with that number (shards first, control last). */
-struct rf_thread *rf_server_thread(struct rf_server *server, uint32_t number);
 
 #endif

@@ -3,24 +3,26 @@
 #ifndef RF_SERVER_HOST_SHARD_HOST_H
 #define RF_SERVER_HOST_SHARD_HOST_H
 
+#include "base/assert.h"
 #include "base/histogram.h"
 #include "base/rng.h"
-#include "server/host/watches.h"
+#include "server/host/shard/watches.h"
 #include "io/listener.h"
-#include "server/host/audit_log.h"
-#include "server/host/background.h"
-#include "server/host/dial_queue.h"
-#include "server/host/hot_keys.h"
-#include "server/host/large_groups.h"
-#include "server/host/large_writes.h"
-#include "server/host/scheduling.h"
-#include "server/host/shard_log.h"
+#include "server/host/audit/audit_log.h"
+#include "server/host/shard/background.h"
+#include "server/host/links/dial_queue.h"
+#include "server/host/shard/hot_keys.h"
+#include "server/host/shard/large_groups.h"
+#include "server/host/shard/large_writes.h"
+#include "server/host/threads/scheduling.h"
+#include "server/host/shard/shard_log.h"
 #include "server/host/server.h"
 
 #define RF_LINKS_MAX 8192u
 
 struct rf_clients; /* server/http/clients.h */
 struct rf_link;
+struct rf_shard_host;
 
 struct rf_shard_host_stats {
     struct rf_shard_stats shard;
@@ -36,7 +38,7 @@ struct rf_shard_host_stats {
     uint64_t              published_us; /* when this copy was made, by the monotonic clock */
 };
 
-/* Written by peer_link.c and peer_conn.c only. */
+/* Written only by the folder `links`, except for `catch_up` and the TLS contexts. */
 struct rf_links {
     struct rf_listener    listener;
     SSL_CTX              *server_tls, *client_tls;
@@ -48,6 +50,9 @@ struct rf_links {
     uv_timer_t            dial_timer; /* for those that wait */
     const struct rf_view *greeted;    /* the view whose members were dialed last */
     struct rf_rng         rng;        /* for pauses before further dials */
+    /* Called after each frame that a link has read. The host may step its machine before the end of the turn. So no effect may call
+     * rf_conn_read_ahead, which would overwrite the loop's buffers while they still hold the link's bytes. */
+    void (*catch_up)(struct rf_shard_host *host);
 };
 
 struct rf_shard_host {
@@ -78,15 +83,15 @@ struct rf_shard_host {
     struct rf_histogram latencies;
     struct rf_links     peers;
     bool                drained;    /* serves no clients any more */
-    _Atomic uint8_t     data_state; /* enum rf_data_state of host/missing_data.h */
+    _Atomic uint8_t     data_state; /* enum rf_data_state of host/shard/missing_data.h */
     _Atomic bool        has_writes; /* since the control thread last cleared it */
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;
     struct rf_histogram        published_latencies; /* until rf_shard_host_take_latencies */
-    struct rf_buf              published_engines;   /* host/engine_states.h */
+    struct rf_buf              published_engines;   /* host/shard/engine_states.h */
     uint64_t                  *table_bytes; /* by table: this thread's share of its `bytes` */
-    struct rf_blob            *releases;    /* host/releases.h */
+    struct rf_blob            *releases;    /* host/control/releases.h */
 };
 
 /* Makes all that the thread needs, and opens its ports. On failure ret_why has a sentence. The
@@ -96,62 +101,12 @@ RF_CHECKED struct rf_result rf_shard_host_init(struct rf_shard_host *host, struc
 RF_CHECKED struct rf_result rf_shard_host_start(struct rf_shard_host *host);
 void rf_shard_host_fini(struct rf_shard_host *host); /* after the thread has ended */
 
-/* Queues an event for this thread's machine and stamps it with the current time. References pass
- * over. The machine runs at the end of the loop's turn. */
-void rf_shard_host_event(struct rf_shard_host *host, struct rf_event *event);
-/* Sends an event to the machine of another thread; references pass over. False: there was no memory, and it is lost. */
-bool rf_shard_host_send_event(struct rf_thread *from, uint32_t to, const struct rf_event *event);
 /* The host of a shard's thread. */
-struct rf_shard_host *rf_shard_host_of(struct rf_thread *thread);
-/* Serves no clients any more, finishes what is under way. Thread: the host's. */
-void rf_shard_host_drain(struct rf_shard_host *host);
-
-/* Renews the copy of this thread's counters, and logs those that are events. Called every second. Thread: the host's. */
-void rf_shard_host_publish_stats(struct rf_shard_host *host);
-/* Adds the latencies of clients that all shards have published since the last call. Thread: control's. */
-void rf_shard_host_take_latencies(struct rf_server *server, struct rf_histogram *latencies);
-/* Adds up the copies of all threads. Thread: any. */
-struct rf_shard_host_stats rf_shard_host_sum_stats(struct rf_server *server);
-
-/* Hands the store's completions to the threads that wait for them. Thread: the host's. */
-void rf_shard_host_take_done(struct rf_shard_host *host);
-/* Steps the machine before the end of the turn, if many events wait. Output is still sent at the end of the turn. peer_link.c
- * calls it while it reads a link. Do not call it from an effect, or from a callback of a client's connection: a reply changes that
- * connection. No effect may call rf_conn_read_ahead: that would overwrite the loop's buffers, which still hold the link's bytes. */
-void rf_shard_host_catch_up(struct rf_shard_host *host);
-/* Makes events of a decoded message and of those behind it in its bundle. @param frame borrowed; the message points into it.
- * Returns RF_OK, or RF_CORRUPT when one of the later messages is damaged. */
-enum rf_rc rf_shard_host_messages(struct rf_shard_host *host, struct rf_message *message,
-                                  struct rf_blob *frame);
-
-/* --- peer_link.c, peer_conn.c */
-RF_CHECKED struct rf_result rf_links_init(struct rf_shard_host *host, char ret_why[256]);
-/* Closes links that have sent no hello in time, that use the node id of another member, or whose certificate has expired or
- * is revoked. Called about once a second, after a new view, and after a reload. */
-void rf_links_sweep(struct rf_shard_host *host);
-/* Dials the members after a new view, unless there are more than 64. They then notice that this node is back, and dial
- * it before a request needs the link. A member that has moved is dialed at its new address. */
-void rf_links_greet(struct rf_shard_host *host);
-/* The node has dialed this one, or gossip reports it as alive: dials an idle link to it at once, without the pause that
- * follows a failure. */
-void rf_link_seen(struct rf_shard_host *host, uint64_t node);
-void rf_links_close(struct rf_shard_host *host);
-void rf_links_fini(struct rf_shard_host *host);
-void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);
-void rf_link_send_frame(struct rf_shard_host *host, uint64_t node, struct rf_slice frame,
-                        bool is_optional, enum rf_dial_lane lane);
-/* @param node the member that had this address; 0: it is that of a seed */
-void rf_link_send_addr(struct rf_shard_host *host, uint64_t node, const char *address,
-                       struct rf_slice frame);
-void rf_link_answer(struct rf_shard_host *host, uint64_t link, const struct rf_bundle *bundle);
-void rf_link_answer_frame(struct rf_shard_host *host, uint64_t link, struct rf_slice frame);
-/* Another thread's main link to the node has come up or broken: dials or closes this thread's side link. */
-void rf_link_follow_main(struct rf_shard_host *host, uint64_t node, bool up);
-/* The thread that sends this one's requests to the node: itself while its side link is up. Dials one that has broken. */
-uint32_t rf_link_choose_thread(struct rf_shard_host *host, uint64_t node);
-/* The thread that owns the main link to a node, and the thread that owns a link handle. */
-uint32_t rf_link_thread(const struct rf_server *server, uint64_t node);
-uint32_t rf_link_handle_thread(uint64_t link);
+static inline struct rf_shard_host *rf_shard_host_of(struct rf_thread *thread)
+{
+    rf_assert(thread->number < thread->server->n_shards);
+    return (struct rf_shard_host *)thread;
+}
 
 /* What serves clients on a shard's thread. The host only calls it (server.client_ops). */
 struct rf_client_ops {

@@ -10,6 +10,8 @@
 #include "base/mem.h"
 #include "io/clock.h"
 #include "io/tls.h"
+#include "server/host/links/links.h"
+#include "server/host/shard/stats.h"
 #include "server/http/addresses.h"
 #include "server/http/admit.h"
 #include "server/http/crowd.h"

@@ -1,4 +1,4 @@
-/* Refuses requests above the rate of their role or table (host/rates.h), at a small part of the cost of other answers. Thread: that of the
+/* Refuses requests above the rate of their role or table (host/control/rates.h), at a small part of the cost of other answers. Thread: that of the
  * exchange's host. Blocks: no. */
 #ifndef RF_SERVER_HTTP_QUOTA_H
 #define RF_SERVER_HTTP_QUOTA_H

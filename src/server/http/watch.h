@@ -1,6 +1,6 @@
 /* Reads whose clients wait for a change of the item. Between two reads such a request costs its memory and nothing else: it is no
  * operation of the machine, and does not count as work (crowd.h). The replicas send a notice when the key is written
- * (server/host/watches.h); because such a notice may be lost, the item is also read again now and then. Thread: the host's. */
+ * (server/host/shard/watches.h); because such a notice may be lost, the item is also read again now and then. Thread: the host's. */
 #ifndef RF_SERVER_HTTP_WATCH_H
 #define RF_SERVER_HTTP_WATCH_H
 

@@ -2,7 +2,7 @@
 #include "test_util.h"
 
 #include "server/api/admin/availability.h"
-#include "server/host/figures.h"
+#include "server/host/control/figures.h"
 
 #define UP (RF_ANSWERS_READS | RF_TAKES_WRITES)
 #define QUARTER (UINT64_C(1) << 62)

@@ -1,7 +1,7 @@
-/* The bounds on handshakes under way (server/host/dial_queue.c). */
+/* The bounds on handshakes under way (server/host/links/dial_queue.c). */
 #include "test_util.h"
 
-#include "server/host/dial_queue.h"
+#include "server/host/links/dial_queue.h"
 
 #define WANTED 200u
 #define SECOND_US 1000000u

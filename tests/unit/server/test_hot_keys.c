@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "server/host/hot_keys.h"
+#include "server/host/shard/hot_keys.h"
 
 static void request(struct rf_hot_keys *hot, uint64_t now_us, const char *key)
 {

@@ -1,7 +1,7 @@
-/* How large and small writes share a log (server/host/large_writes.h). */
+/* How large and small writes share a log (server/host/shard/large_writes.h). */
 #include "test_util.h"
 
-#include "server/host/large_writes.h"
+#include "server/host/shard/large_writes.h"
 
 /* Large writes wait all the time. One turn of them takes so long, while a small row of this table comes. Returns the time until their next. */
 static uint64_t pause_us(uint64_t took_us, uint64_t table)

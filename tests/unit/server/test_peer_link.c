@@ -1,7 +1,8 @@
-/* Links to peers before they are dialed (server/host/peer_link.c). */
+/* Links to peers before they are dialed (server/host/links/peer_link.c). */
 #include "shard_util.h"
 
 #include "base/mem.h"
+#include "server/host/links/links.h"
 #include "server/host/shard_host.h"
 
 static void on_timer(struct rf_thread *thread)

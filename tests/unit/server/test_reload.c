@@ -1,4 +1,4 @@
-/* New tokens and certificates for all threads (server/host/reload.c). */
+/* New tokens and certificates for all threads (server/host/control/reload.c). */
 #include "mem_util.h"
 #include "store_util.h"
 
@@ -9,7 +9,7 @@
 
 /* The control thread's machine is not there. */
 #define rf_repairs_configure(control, config) ((void)(control))
-#include "../../src/server/host/reload.c"
+#include "../../src/server/host/control/reload.c"
 
 #define SHARDS 2u
 #define TOKEN                                                                                      \

@@ -1,8 +1,8 @@
-/* On which thread the log of a shard is written (server/host/shard_log.h). */
+/* On which thread the log of a shard is written (server/host/shard/shard_log.h). */
 #include "store_util.h"
 
 #include "io/fs_posix.h"
-#include "server/host/shard_log.h"
+#include "server/host/shard/shard_log.h"
 
 static bool disk_is_slow;
 

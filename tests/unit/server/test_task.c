@@ -1,4 +1,4 @@
-/* Tasks between threads of the server (server/host/thread.h), with real threads. */
+/* Tasks between threads of the server (server/host/threads/thread.h), with real threads. */
 #include "test_util.h"
 
 #include "base/mem.h"

@@ -1,6 +1,6 @@
 /* The rate of repairs follows the latencies of clients (S132). A model stands for the machine: every two MiB that move in a second
  * delay a fixed number of operations. */
-#include "server/host/throttle.h"
+#include "server/host/control/throttle.h"
 #include "test_util.h"
 
 #define MIB (UINT64_C(1) << 20)

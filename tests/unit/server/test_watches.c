@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "core/request_id.h"
-#include "server/host/watches.h"
+#include "server/host/shard/watches.h"
 
 static struct rf_watcher watcher(uint64_t link, uint8_t machine, uint16_t index)
 {

@@ -1,7 +1,7 @@
 /* A store whose table has key groups, against a sorted model. Keys are written in descending order. */
 #include "engine_util.h"
 
-#include "server/host/large_writes.h"
+#include "server/host/shard/large_writes.h"
 #include "storage/db_private.h"
 
 #define N_GROUPS 3u

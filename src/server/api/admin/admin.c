@@ -14,9 +14,11 @@
 #include "server/api/item_request.h"
 #include "server/api/query.h"
 #include "server/api/table_lookup.h"
+#include "server/host/control/stop.h"
 #include "server/host/control_host.h"
-#include "server/host/releases.h"
-#include "server/host/reload.h"
+#include "server/host/control/releases.h"
+#include "server/host/control/reload.h"
+#include "server/host/shard/stats.h"
 #include "server/http/audit_lines.h"
 #include "server/http/relay.h"
 

@@ -2,7 +2,7 @@
 #ifndef RF_SERVER_API_ADMIN_ENGINES_H
 #define RF_SERVER_API_ADMIN_ENGINES_H
 
-#include "server/host/engine_states.h"
+#include "server/host/shard/engine_states.h"
 
 /* Appends the member "storage", and "engine" unless the table has only the built-in one. */
 void rf_api_put_engine(struct rf_buf *body, const char *plugin,

@@ -11,8 +11,8 @@
 #include "server/api/query.h"
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"
-#include "server/host/missing_data.h"
-#include "server/host/reload.h"
+#include "server/host/shard/missing_data.h"
+#include "server/host/control/reload.h"
 #include "server/http/relay.h"
 
 static struct rf_not_ready bad_clock(const struct rf_server *server)

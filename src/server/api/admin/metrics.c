@@ -8,10 +8,11 @@
 #include "io/clock.h"
 #include "io/headroom.h"
 #include "server/host/control_host.h"
-#include "server/host/reload.h"
+#include "server/host/control/reload.h"
 #include "server/api/admin/engines.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict.h"
+#include "server/host/shard/stats.h"
 #include "storage/wal/change_log.h"
 
 static void family(struct rf_buf *body, const char *name, const char *type, const char *help)

@@ -7,6 +7,7 @@
 #include "http/json.h"
 #include "plugins/call/quarantine.h"
 #include "server/api/query.h"
+#include "server/host/control/views.h"
 #include "server/host/control_host.h"
 
 enum { COMPACTION, CONFLICT, PLACEMENT, STORAGE, FORMER_STORAGE, KINDS, POLICIES = STORAGE };

@@ -7,7 +7,7 @@
 #include "ring/map_voters.h"
 #include "server/api/admin/admin.h"
 #include "server/host/control_host.h"
-#include "server/host/region_change.h"
+#include "server/host/control/region_change.h"
 
 #define TABLES_NAMED 5u /* in a warning */
 

@@ -10,9 +10,10 @@
 #include "server/api/admin/body.h"
 #include "server/api/admin/topology_json.h"
 #include "server/api/table_lookup.h"
+#include "server/host/control/peers.h"
 #include "server/host/control_host.h"
-#include "server/host/region_change.h"
-#include "server/host/engine_states.h"
+#include "server/host/control/region_change.h"
+#include "server/host/shard/engine_states.h"
 
 #define PATH "/admin/v1/repairs"
 #define BODY_MAX 4096u

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
-#include "server/host/reload.h"
+#include "server/host/control/reload.h"
 
 /* ---- The settings in force ---------------------------------------------------------------- */
 

@@ -9,7 +9,7 @@
 #include "ring/map_tables.h"
 #include "server/api/admin/plan_report.h"
 #include "server/host/control_host.h"
-#include "server/host/region_change.h"
+#include "server/host/control/region_change.h"
 
 #define BLOCK 32u    /* positions of the ring that are compared together */
 #define NAMED_MAX 5u /* nodes in a sentence */

@@ -7,7 +7,7 @@
 #include "config/storage_config.h"
 #include "http/json.h"
 #include "server/api/admin/engines.h"
-#include "server/host/large_groups.h"
+#include "server/host/shard/large_groups.h"
 #include "server/http/access.h"
 #include "server/http/audit_lines.h"
 

@@ -11,6 +11,7 @@
 #include "server/api/admin/regions.h"
 #include "server/api/admin/stall.h"
 #include "server/host/control_host.h"
+#include "server/host/shard/stats.h"
 #include "server/host/shard_host.h"
 
 /* ---- The map ------------------------------------------------------------------------------ */

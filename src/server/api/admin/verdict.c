@@ -7,7 +7,8 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/availability.h"
 #include "server/host/control_host.h"
-#include "server/host/region_change.h"
+#include "server/host/control/region_change.h"
+#include "server/host/shard/stats.h"
 
 #define NAMED_MAX 5u /* nodes or tables in a sentence */
 

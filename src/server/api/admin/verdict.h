@@ -1,5 +1,5 @@
 /* The verdict about the whole cluster, for `ringfort status`, `ringfort health`, the console and the metrics. It asks no other
- * node: gossip and the members' reports (server/host/reports.h) have brought all it needs. Thread: the host's. Blocks: no. */
+ * node: gossip and the members' reports (server/host/control/reports.h) have brought all it needs. Thread: the host's. Blocks: no. */
 #ifndef RF_SERVER_API_ADMIN_VERDICT_H
 #define RF_SERVER_API_ADMIN_VERDICT_H
 

@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "server/api/feed/feed_private.h"
-#include "server/host/watches.h"
+#include "server/host/shard/watches.h"
 #include "server/http/admit.h"
 #include "server/http/connection.h"
 #include "server/http/watch.h"

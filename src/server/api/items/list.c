@@ -11,7 +11,7 @@
 #include "server/api/items/items.h"
 #include "server/api/items/list_place.h"
 #include "server/api/table_lookup.h"
-#include "server/host/watches.h"
+#include "server/host/shard/watches.h"
 #include "server/http/admit.h"
 #include "server/http/audit_lines.h"
 #include "server/http/connection.h"

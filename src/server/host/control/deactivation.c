@@ -1,0 +1,125 @@
+#include "server/host/control/deactivation.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "format/codec.h"
+#include "format/restored.h"
+#include "io/clock.h"
+#include "server/host/control/apply_map.h"
+
+#define DOUBT_TICKS                                                                                \
+    4u /* to wait for a confirmation, before the node deactivates everything itself */
+
+static bool is_pending(const struct rf_control_host *host)
+{
+    return rf_restored_rights_are_pending(&host->base.server->restored_rights,
+                                          rf_control_map(host->control));
+}
+
+void rf_deactivation_hear(struct rf_control_host *host)
+{
+    if (host->view != NULL && rf_restored_rights_confirm(host, rf_control_map(host->control))) {
+        host->base.server->catalog.rights.digest = 0; /* the same map now gives other rights */
+        rf_apply_rights(host);
+    }
+}
+
+bool rf_deactivation_defer_admission(struct rf_control_host *host, const struct rf_message *message)
+{
+    char             why[320];
+    struct rf_reader reader = rf_reader(message->body);
+    /* The message begins with the sender's cluster id. Without a majority nothing can be agreed, and the machine's answer says so. */
+    return message->kind == RF_MSG_FORM_ASK && rf_get_u64(&reader) == 0 && is_pending(host) &&
+           !rf_topology_lacks_majority(host, why) && rf_restored_rights_defer(host, "");
+}
+
+/* ---- The proposal ---- */
+
+struct deactivation {
+    struct rf_topology_ask    base; /* first */
+    struct rf_topology_change change;
+};
+
+/* A member that is still missing may have a snapshot with a newer map, which a map agreed without it would contradict. So the proposal
+ * waits for all members, unless one is up that was not restored, and which would therefore accept the tokens. */
+static bool is_due(const struct rf_control_host *host)
+{
+    bool are_all_up = true, is_one_unrestored = false;
+    for (uint32_t i = 0; i < rf_control_n_members(host->control); i++) {
+        const struct rf_member *member = rf_control_member(host->control, i);
+        bool                    is_up = rf_control_alive(host->control, i);
+        are_all_up = are_all_up && (is_up || member->state == RF_MEMBER_LEFT);
+        is_one_unrestored =
+            is_one_unrestored || (is_up && member->generation < RF_RESTORED_GENERATIONS);
+    }
+    return are_all_up || is_one_unrestored;
+}
+
+static void end_command(struct rf_control_host *host, struct rf_topology_ask *ask)
+{
+    struct rf_restored_rights *self = &host->base.server->restored_rights;
+    bool                       confirms = ask->changes[0].command == RF_TOPOLOGY_CONFIRM;
+    self->is_asking = false;
+    self->has_met_all = confirms && ask->rc == RF_OK;
+    if (!confirms && ask->rc == RF_OK) {
+        rf_log(
+            RF_LOG_WARN, "access_deactivated",
+            "text=\"the roles and tokens of the restored snapshots are inactive, because some "
+            "may have been revoked since; see `ringfort token ls` and `ringfort token activate`\"");
+    }
+}
+
+static void release(struct rf_task *task)
+{
+    rf_blob_drop(((struct deactivation *)task)->change.entry.blob);
+}
+
+/* Without memory it does nothing, and the next tick tries again. */
+static void give(struct rf_control_host *host, enum rf_topology_command command)
+{
+    struct rf_restored_rights *self = &host->base.server->restored_rights;
+    struct deactivation       *ask = RF_NEW(struct deactivation);
+    char                       digits[RF_DECIMAL_SIZE];
+    if (ask == NULL) {
+        return;
+    }
+    ask->base = (struct rf_topology_ask){
+        .task.release = release, .changes = &ask->change, .n_changes = 1, .write = end_command};
+    ask->change.command = command;
+    if (command == RF_TOPOLOGY_GRANT) {
+        /* With the time, no earlier deactivation has the same number, not even one that this node's snapshots do not know. */
+        uint64_t least = rf_map_restores(rf_control_map(host->control)) + 1;
+        uint64_t now_ms = rf_clock_now().wall_ms;
+        least = least > self->restores ? least : self->restores;
+        self->proposed = least > now_ms ? least : now_ms;
+        ask->change.entry =
+            rf_map_entry_make(RF_RIGHTS_RESTORES, rf_slice_str(rf_decimal(digits, self->proposed)),
+                              rf_slice(NULL, 0));
+    }
+    self->is_asking = command != RF_TOPOLOGY_GRANT || ask->change.entry.blob != NULL;
+    if (!self->is_asking || rf_topology_run(&ask->base.task, &host->base)) {
+        rf_task_free(&ask->base.task);
+    }
+}
+
+void rf_deactivation_tick(struct rf_control_host *host)
+{
+    struct rf_restored_rights *self = &host->base.server->restored_rights;
+    if (self->is_asking || host->stopping || !is_pending(host)) {
+        return;
+    }
+    uint64_t number = rf_map_restores(rf_control_map(host->control));
+    self->n_doubts = number == self->doubted ? self->n_doubts + (self->n_doubts < DOUBT_TICKS) : 0;
+    self->doubted = number;
+    if (number >= self->restores && self->n_doubts < DOUBT_TICKS) {
+        return;
+    }
+    /* Members count as alive from the start, so is_due means something only after they have answered. */
+    if (self->is_requested || (self->has_met_all && is_due(host))) {
+        give(host, RF_TOPOLOGY_GRANT);
+    } else if (is_due(host)) {
+        give(host, RF_TOPOLOGY_CONFIRM);
+    }
+    self->is_requested = self->has_met_all = false;
+}

@@ -1,0 +1,65 @@
+#include "server/host/shard/large_writes.h"
+
+#include "base/assert.h"
+
+#define PAUSE_MAX_US 50000u /* a disk that has stalled must not rest as well */
+
+bool rf_large_writes_wants(const struct rf_large_writes *writes, const struct rf_store_op *op)
+{
+    bool has_key = !rf_store_op_of_partition(op);
+    for (uint32_t i = 0; has_key && i < writes->n; i++) {
+        const struct rf_store_op *waiting = &writes->ops[(writes->first + i) % RF_LARGE_WRITES_MAX];
+        if (waiting->token == op->token &&
+            rf_slice_eq(rf_store_op_key(waiting), rf_store_op_key(op))) {
+            return true;
+        }
+    }
+    return rf_store_op_value_size(op) >= RF_LARGE_WRITE_BYTES;
+}
+
+bool rf_large_writes_add(struct rf_large_writes *writes, const struct rf_store_op *op)
+{
+    if (writes->n == RF_LARGE_WRITES_MAX || writes->bytes >= RF_LARGE_WRITES_BYTES_MAX) {
+        return false;
+    }
+    writes->ops[(writes->first + writes->n++) % RF_LARGE_WRITES_MAX] = *op;
+    writes->bytes += rf_store_op_value_size(op);
+    return true;
+}
+
+struct rf_store_op rf_large_writes_take(struct rf_large_writes *writes)
+{
+    rf_assert(writes->n != 0);
+    struct rf_store_op op = writes->ops[writes->first];
+    writes->first = (writes->first + 1) % RF_LARGE_WRITES_MAX;
+    writes->n--;
+    writes->bytes -= rf_store_op_value_size(&op);
+    return op;
+}
+
+void rf_large_writes_note_other(struct rf_large_writes *writes, const struct rf_store_op *op)
+{
+    /* Large writes cause clock ceilings and Paxos records themselves. */
+    if ((op->kind == RF_STORE_APPLY || op->kind == RF_STORE_UPDATE) &&
+        op->table >= RF_TABLE_FIRST_USER) {
+        writes->has_rivals = true;
+    }
+}
+
+enum rf_log_turn rf_large_writes_next_turn(struct rf_large_writes *writes, uint64_t now_us)
+{
+    if (writes->turn == RF_TURN_LARGE) {
+        uint64_t pause_us = writes->has_rivals ? (now_us - writes->began_us) / 2 : 0;
+        writes->due_us = now_us + (pause_us < PAUSE_MAX_US ? pause_us : PAUSE_MAX_US);
+        writes->turn = RF_TURN_SMALL;
+    } else if (writes->n == 0 || now_us < writes->due_us) {
+        writes->turn = RF_TURN_SMALL;
+    } else if (writes->turn == RF_TURN_SMALL) {
+        writes->turn = RF_TURN_NOBODY;
+    } else {
+        writes->turn = RF_TURN_LARGE;
+        writes->began_us = now_us;
+        writes->has_rivals = false;
+    }
+    return writes->turn;
+}
