@@ -307,8 +307,7 @@ static void on_hello(struct rf_link *link, const struct rf_message *message)
         return;
     }
     if (!rf_ok(rf_hello_decode(message->body, &hello))) {
-        rf_link_refuse(
-            link, "its hello is damaged, or it runs a release older than 0.4.0. " RF_UPGRADE_PATHS);
+        rf_link_refuse(link, "its hello is damaged");
         return;
     }
     if (!check_hello(link, &hello)) {
@@ -481,11 +480,14 @@ size_t rf_link_receive(struct rf_conn *conn, struct rf_slice bytes)
     if (rc == RF_OK) {
         return size;
     }
-    rf_link_refuse(link, rc == RF_BAD_REQUEST ? "it did not begin with a hello"
-                         : rc == RF_NO_MEMORY ? "there is no memory for its frames"
-                         : rc == RF_TOO_LARGE
-                             ? "a frame is longer than it may be from a node that is no member"
-                             : "a frame is damaged");
+    rf_link_refuse(
+        link, rc == RF_BAD_REQUEST ? "it did not begin with a hello"
+              : rc == RF_NO_MEMORY ? "there is no memory for its frames"
+              : rc == RF_TOO_LARGE
+                  ? "a frame is longer than it may be from a node that is no member"
+              : link->state == LINK_UP
+                  ? "a frame is damaged"
+                  : "a frame is damaged, or it runs a release older than 0.4.0. " RF_UPGRADE_PATHS);
     return bytes.size;
 }
 

@@ -96,13 +96,12 @@ static size_t on_data(struct rf_conn *conn, struct rf_slice bytes)
     if (rc == RF_MORE || (rc == RF_OK && size > bytes.size)) {
         return 0;
     }
-    if (rc != RF_OK || !rf_ok(rf_message_decode(rf_slice(bytes.data, size), &message))) {
-        end(conn, false);
+    rc = rc == RF_OK ? rf_message_decode(rf_slice(bytes.data, size), &message).rc : rc;
+    if (rc != RF_OK) {
+        end(conn, rc == RF_CORRUPT); /* the frames of commit 6b3692d have another layout */
     } else if (message.kind != RF_MSG_HELLO) {
         end(conn, message.kind == RF_MSG_FORM_SAY && is_old_answer(message.body));
-    } else if (!rf_ok(rf_hello_decode(message.body, &hello))) {
-        end(conn, true); /* commit 6b3692d had another layout */
-    } else if (hello.features != 0) {
+    } else if (!rf_ok(rf_hello_decode(message.body, &hello)) || hello.features != 0) {
         end(conn, false);
     } else {
         ask_for_map(rf_conn_user(conn), conn);
