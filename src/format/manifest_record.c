@@ -6,9 +6,8 @@
 
 #define RECORD_MAGIC 0x524d4652u /* "RFMR" */
 #define RECORD_FORMAT 4u         /* 3 has no edits of the kinds FLUSHED and SCRUB */
-#define ENGINE_FORMAT                                                                              \
-    5u /* only of records with an INSTANCE, so that earlier releases read the others */
-#define PIECES_FORMAT 6u /* only of records with a RESERVE or a RESUME */
+#define ENGINE_FORMAT 5u         /* adds INSTANCE */
+#define PIECES_FORMAT 6u         /* adds RESERVE and RESUME; the only one that is written */
 #define FLAG_SNAPSHOT 1u
 
 /* Edits of all kinds share the fields of one layout. */
@@ -47,17 +46,6 @@ static void put_edit(struct rf_buf *buf, const struct rf_edit *edit)
     rf_put_u64(buf, edit->loss);
 }
 
-static uint16_t format_of(const struct rf_edit *edits, uint32_t n_edits)
-{
-    enum rf_edit_kind last = RF_EDIT_ADD;
-    for (uint32_t i = 0; i < n_edits; i++) {
-        last = edits[i].kind > last ? edits[i].kind : last;
-    }
-    return last > RF_EDIT_INSTANCE    ? PIECES_FORMAT
-           : last == RF_EDIT_INSTANCE ? ENGINE_FORMAT
-                                      : RECORD_FORMAT;
-}
-
 void rf_manifest_record_encode(struct rf_buf *buf, const struct rf_manifest_record *record,
                                const struct rf_edit *edits, uint32_t n_edits)
 {
@@ -68,7 +56,7 @@ void rf_manifest_record_encode(struct rf_buf *buf, const struct rf_manifest_reco
     rf_put_u32(buf, 0);
     rf_put_u32(buf, size);
     rf_put_u32(buf, n_edits);
-    rf_put_u16(buf, format_of(edits, n_edits));
+    rf_put_u16(buf, PIECES_FORMAT);
     rf_put_u16(buf, record->snapshot ? FLAG_SNAPSHOT : 0);
     rf_put_u32(buf, record->partition);
     rf_put_u64(buf, record->generation);

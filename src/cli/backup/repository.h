@@ -14,7 +14,7 @@
 #include "cli/command/request.h"
 
 #define RF_BACKUP_FORMAT 2
-/* Of the manifest and the checkpoints of a degraded backup, which earlier releases would take for a whole one. */
+/* Of the manifest and the checkpoints of a degraded backup. */
 #define RF_BACKUP_FORMAT_DEGRADED 3
 #define RF_DATA "data/"
 #define RF_OWNER 8u

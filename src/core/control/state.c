@@ -6,10 +6,11 @@
 #include "ring/map_convert.h"
 
 #define STATE_FORMAT 2u
-#define STATE_FORMAT_DOUBTS 3u   /* the same, followed by what put_doubts writes */
-#define STATE_FORMAT_SKIPPED 4u  /* as 3; the store must still forget its marks */
-#define STATE_FORMAT_DEPARTED 5u /* as 3, followed by what put_departed writes */
-#define MEMBER_BYTES 80u         /* about, in the map and the table together */
+#define STATE_FORMAT_SKIPPED                                                                       \
+    4u /* 3 adds what put_doubts writes; in 4, the store must still forget its marks */
+#define STATE_FORMAT_DEPARTED                                                                      \
+    5u                   /* as 3, followed by what put_departed writes; nodes write only this one */
+#define MEMBER_BYTES 80u /* about, in the map and the table together */
 #define RETRY_US 1000000u
 #define REST_US 10000u    /* after a write, for each member: changes of entries only */
 #define LOST_US 10000000u /* without a completion of the store */
@@ -76,11 +77,13 @@ static void get_doubts(struct rf_control *control, struct rf_reader *reader)
 }
 
 /* Only a cluster that was recovered can be split, and it needs these addresses to find the other side (topology/split.h). */
-static void put_departed(const struct rf_calls *calls, bool skipped, struct rf_buf *buf)
+static void put_departed(const struct rf_control *control, struct rf_buf *buf)
 {
-    rf_put_u8(buf, skipped);
-    rf_put_u8(buf, (uint8_t)rf_calls_n_departed(calls));
-    for (uint32_t i = rf_calls_n_departed(calls); i > 0; i--) {
+    const struct rf_calls *calls = &control->calls;
+    uint32_t n = rf_map_was_recovered(rf_maps_newest(control)) ? rf_calls_n_departed(calls) : 0;
+    rf_put_u8(buf, control->maps.skipped_to != 0);
+    rf_put_u8(buf, (uint8_t)n);
+    for (uint32_t i = n; i > 0; i--) {
         rf_member_encode(buf, &calls->departed[(calls->n_departed - i) % RF_DEPARTED_MAX].member);
     }
 }
@@ -101,14 +104,8 @@ static struct rf_result get_departed(struct rf_control *control, struct rf_reade
 
 static void encode_state(const struct rf_control *control, struct rf_buf *buf)
 {
-    bool skipped = control->maps.skipped_to != 0;
-    bool departed = control->calls.n_departed != 0 && rf_map_was_recovered(rf_maps_newest(control));
-    bool doubts = control->witness.accepted_ms != 0 || has_rival(control) || skipped || departed;
     rf_assert(control->cluster != 0);
-    rf_put_u8(buf, departed  ? STATE_FORMAT_DEPARTED
-                   : skipped ? STATE_FORMAT_SKIPPED
-                   : doubts  ? STATE_FORMAT_DOUBTS
-                             : STATE_FORMAT);
+    rf_put_u8(buf, STATE_FORMAT_DEPARTED);
     rf_put_u64(buf, control->cluster);
     put_map(buf, rf_maps_newest(control));
     rf_agree_put_state(&control->agree.vote, buf);
@@ -116,12 +113,8 @@ static void encode_state(const struct rf_control *control, struct rf_buf *buf)
     for (uint32_t i = 0; i < control->members.n; i++) {
         rf_buf_append_slice(buf, rf_buf_slice(&control->members.entries[i].shared->bytes));
     }
-    if (doubts) {
-        put_doubts(control, buf);
-    }
-    if (departed) {
-        put_departed(&control->calls, skipped, buf);
-    }
+    put_doubts(control, buf);
+    put_departed(control, buf);
 }
 
 static struct rf_result load_map(struct rf_control *control, struct rf_slice stored)
