@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
-"""Fails when a setting has no effect and gives no warning. Every row of the two schema tables must name a field that
-the server reads, or be marked NO_EFFECT. A field that the server reads may not be marked. The command line does not
-count, since it only checks files."""
+"""Fails when a setting has no effect. Every row of the two schema tables must name a field that the server reads. The command
+line does not count, since it only checks files."""
 import pathlib
 import re
 import sys
 
 root = pathlib.Path(__file__).resolve().parent.parent
 ROW = re.compile(r'\{"(?P<path>[a-z0-9_.]+)",\s*RF_SET_(?P<type>\w+),\s*AT\((?P<field>[\w.]+)\)(?P<rest>.*?)\b'
-                 r'(?P<effect>START|LIVE|NO_EFFECT),\s*"', re.S)
+                 r'(?:START|LIVE),\s*"', re.S)
 rooms = [p for p in (root / "src").rglob("*.c") if root / "src/cli" not in p.parents]
 code = "\n".join(re.sub(r'^.*\bAT\(.*$', "", p.read_text(), flags=re.M) for p in rooms)
 
@@ -34,9 +33,7 @@ for name in ("node_config", "table_config"):
         choices = row["type"] == "CHOICE" and "|" not in row["rest"]
         if row["type"] == "VERSION" or choices:
             continue
-        read = bool(is_read(row["field"]))
-        if read == (row["effect"] == "NO_EFFECT"):
-            problems.append(f"src/config/{name}.c: {row['path']} " +
-                            ("has an effect, but says NO_EFFECT" if read else "is read nowhere: mark it NO_EFFECT"))
-print("\n".join(problems) if problems else f"settings: {count} keys, each has an effect or says that it has none")
+        if not is_read(row["field"]):
+            problems.append(f"src/config/{name}.c: {row['path']} is read nowhere")
+print("\n".join(problems) if problems else f"settings: {count} keys, each has an effect")
 sys.exit(bool(problems))

@@ -34,7 +34,8 @@ if [ "$1" = timing ]; then
     exit $rc
 fi
 if [ "$1" = clients ]; then exec /usr/bin/python3 tests/fault/soak_clients.py; fi
-if [ "$1" = fleet ] || [ "$1" = releases ]; then exec /usr/bin/python3 "tests/fault/soak_$1.py" "${@:2}"; fi
+if [ "$1" = fleet ]; then exec /usr/bin/python3 tests/fault/soak_fleet.py "${@:2}"; fi
+if [ "$1" = releases ]; then exec /usr/bin/python3 tests/fault/soak_releases.py "${@:2}"; fi
 if [ "$1" = sim ]; then exec /usr/bin/python3 tools/soak_sim.py "${2:-1000}" "${@:3}"; fi
 if [ -n "${script:-}" ]; then exec /usr/bin/python3 "tests/fault/$script" "${2:-$default}" "${@:3}"; fi
 exec /usr/bin/python3 tests/fault/soak.py "$1" "${2:-1000}"

@@ -6,10 +6,10 @@
 #include "ring/map_convert.h"
 
 #define STATE_FORMAT 2u
-#define STATE_FORMAT_SKIPPED                                                                       \
-    4u /* 3 adds what put_doubts writes; in 4, the store must still forget its marks */
-#define STATE_FORMAT_DEPARTED                                                                      \
-    5u                   /* as 3, followed by what put_departed writes; nodes write only this one */
+/* Format 3 adds what put_doubts writes. Format 4 is the same, and says that the store must still forget its marks. */
+#define STATE_FORMAT_SKIPPED 4u
+/* Format 3, followed by what put_departed writes. Nodes write only this one. */
+#define STATE_FORMAT_DEPARTED 5u
 #define MEMBER_BYTES 80u /* about, in the map and the table together */
 #define RETRY_US 1000000u
 #define REST_US 10000u    /* after a write, for each member: changes of entries only */
