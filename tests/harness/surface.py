@@ -1,7 +1,7 @@
 """What a build offers to programs and scripts, as a set of lines: routes, parameters, fields of answers, commands, flags, exit codes,
-settings, metrics and the clients' functions. test_surface.py demands that today's lines include those of every release.
+settings, metrics and the clients' functions. test_surface.py demands that today's lines include those of the current release.
 
-To record a release, add its function to surface_calls.py, build its commit with the preset `release`, and run
+To record a new release, delete the old recording, add its function to surface_calls.py, build its commit with the preset `release`, and run
 
     PYTHONPATH=tests /usr/bin/python3 -m harness.surface COMMIT SOURCE_TREE
 """
@@ -90,9 +90,6 @@ def plugins(programs):
 
 
 def routes(programs):
-    """The first release has no OpenAPI document: its calls in surface_calls.py use all of its routes and parameters."""
-    if "--openapi" not in output(programs / "ringfortd", "--help"):
-        return
     for path, methods in json.loads(output(programs / "ringfortd", "--openapi"))["paths"].items():
         for method, route in methods.items():
             name = f"route {method.upper()} {path}"

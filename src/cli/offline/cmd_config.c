@@ -307,6 +307,7 @@ static void print_row(const struct rf_setting *row, const char *file, bool json,
         rf_json_text(&text, "type", type_name(row->type));
         rf_json_text(&text, "default", def);
         rf_json_bool(&text, "live", row->effect == RF_EFFECT_LIVE);
+        rf_json_bool(&text, "effect", true); /* every setting has one */
         rf_json_text(&text, "doc", row->doc);
         rf_json_close(&text, "}");
         printf("%s%.*s", first ? "" : ",", (int)text.size, (const char *)text.data);

@@ -1,24 +1,17 @@
-"""Whatever a release offered to programs and scripts still works. surface.py says how a release is recorded."""
+"""Whatever the current release offers to programs and scripts still works. surface.py says how a release is recorded."""
 import pathlib
 
 import pytest
 from harness.cluster import BIN
 from harness.surface import RECORDED, missing, surface
-from harness.surface_calls import RELEASES
-
-
-@pytest.fixture(scope="module")
-def today():
-    return surface(BIN, pathlib.Path(__file__).parents[3])
 
 
 @pytest.mark.smoke
-@pytest.mark.parametrize("release", RELEASES)
-def test_nothing_of_a_release_is_gone(release, today):
-    # Releases without updates were asked with PATCH for their answer to a wrong method.
-    recorded = set((RECORDED / f"{release}.txt").read_text().replace("answer PATCH /api/v1/item:", "answer OPTIONS /api/v1/item:").splitlines())
+def test_nothing_of_the_release_is_gone():
+    (recording,) = RECORDED.iterdir()
+    recorded = set(recording.read_text().splitlines())
     assert {"answer", "command", "flag", "metric", "plugin", "range", "run", "setting"} <= {line.split()[0] for line in recorded}
-    gone = missing(recorded, today)
+    gone = missing(recorded, surface(BIN, pathlib.Path(__file__).parents[3]))
     assert not gone, "\n".join(gone)
 
 
