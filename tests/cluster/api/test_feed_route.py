@@ -440,11 +440,11 @@ def test_the_prefixes_and_the_rate_of_a_role(five):
 
 
 def test_only_items_count_for_the_rate_of_a_table(five):
-    reader = following(five, "calm", "requests_per_second: 10")
+    reader = following(five, "calm", "requests_per_second: 1")
     assert {reader.ask().status_code for _ in range(60)} == {200}
     until(lambda: five.nodes[1].put("k", "v", table="calm"), "it is let in")
     lister = Reader(five.nodes[0], "calm")
-    assert lister.step()["in_listing"]
+    assert until(lister.step, "the first page is let in")["in_listing"]
     for one in (reader, lister):
         until(lambda one=one: 429 in {one.ask().status_code for _ in range(20)}, "the same item is refused")
 

@@ -127,11 +127,12 @@ def test_a_thread_with_a_late_view_gets_its_link(tmp_path):
 
 @pytest.mark.slow
 def test_a_thread_takes_little_memory():
-    """Neither its mailboxes nor its unused places for requests count much, after traffic between all threads."""
+    """Neither its mailboxes nor its unused places for requests count much, after traffic between all threads. The load stays below the
+    320 operations that a thread admits however slow it is."""
     def resident(threads):
         with Cluster(1, {"node.threads": threads, "storage.partitions": 16}) as cluster:
             cluster.ask(cluster.nodes[0], "bench", "--keys", "200", "--fill")
-            cluster.ask(cluster.nodes[0], "bench", "--keys", "200", "--mix", "100:0", "--batch", "20", "--requests", str(800 * threads))
+            cluster.ask(cluster.nodes[0], "bench", "--keys", "200", "--mix", "100:0", "--connections", "15", "--batch", "20", "--requests", str(800 * threads))
             return cluster.nodes[0].memory()
     more = resident(15) - resident(1)
     assert more < 14 * (4 << 20) or SANITIZED
