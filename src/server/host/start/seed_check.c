@@ -163,7 +163,8 @@ bool rf_seed_check(const struct rf_server *server)
                               &context, why))) {
         return true;
     }
-    if (rf_ok(rf_loop_init(&check.loop))) {
+    if ((config->tls.crl[0] == 0 || rf_ok(rf_tls_crl(context, config->tls.crl, why))) &&
+        rf_ok(rf_loop_init(&check.loop))) {
         ask_seeds(&check, context);
         rf_loop_fini(&check.loop);
     }
