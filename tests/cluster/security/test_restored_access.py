@@ -277,8 +277,11 @@ def test_snapshots_from_before_and_after_an_earlier_restore(cluster):
     (n1.dir / "older").rename(n1.dir / "backup")
     restore_all(cluster)
     start_watched((n1, n2), clients)
-    until(lambda: "newer" in names(n1, "tokens") + names(n1, "tokens", "inactive"), "n1 has the newer map")
-    assert statuses(n1, clients) == [401] * 3
+
+    def with_newer_map():
+        """n1 restarts by itself meanwhile, because n2 knows a later run of it."""
+        return "newer" in names(n1, "tokens") + names(n1, "tokens", "inactive") and 503 not in (seen := statuses(n1, clients)) and seen
+    assert until(lambda: attempt(with_newer_map), "n1 has the newer map") == [401] * 3
     start_watched((n3,), clients)
     cluster.ask(n1, "token", "activate", "kept")
     until(lambda: all(statuses(node, clients) == [200, 401, 401] for node in cluster.nodes), "only that token works")
