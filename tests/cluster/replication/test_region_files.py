@@ -4,7 +4,6 @@ import subprocess
 import pytest
 import yaml
 from harness.cluster import BIN, Cluster, until
-from harness.mishaps import launch, wait_ready
 from harness.regions import define, problems, redefine
 
 pytestmark = pytest.mark.slow
