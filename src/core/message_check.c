@@ -25,7 +25,8 @@ static bool is_node(uint64_t node)
     return node != 0 && (node & 0xff) == 0;
 }
 
-/* The value of a PREPARE has the names of records, and that of an ACCEPT a proposal. */
+/* The value of a PREPARE has the names of records, and that of an ACCEPT a proposal. Release 0.4.0 may send one name
+ * more than there are requests. */
 static bool check_completing(const struct rf_message *message)
 {
     struct rf_slice        value = message->row.value;
@@ -44,7 +45,7 @@ static bool check_write(const struct rf_message *message)
 {
     const struct rf_row *row = &message->row;
     bool                 keyed = rf_idem_is_set(&message->idem);
-    if (message->as_former_owner) {
+    if (message->as_former_owner) { /* only an UPDATE has this flag */
         return false;
     }
     if (message->idem.whole) {

@@ -15,6 +15,7 @@
 #define MAP_FORMAT_UNFILLED 7u /* only while a table has such owners */
 #define MAP_FORMAT 6u
 #define MAP_FORMAT_PLAIN 5u /* of release 0.1; read only */
+#define FIRST_FEATURE 1u    /* came with format 6, so every later map has it */
 
 void rf_map_fini(struct rf_map *map)
 {
@@ -313,7 +314,8 @@ struct rf_result rf_map_decode_any(struct rf_slice bytes, struct rf_map *ret_map
         map.features = rf_get_u32(&reader);
         map.secret = rf_get_u64(&reader);
         rf_map_sources_decode(&reader, &map);
-        reader.bad = reader.bad || map.features == 0 || (map.features & ~RF_FEATURES) != 0;
+        reader.bad =
+            reader.bad || (map.features & FIRST_FEATURE) == 0 || (map.features & ~RF_FEATURES) != 0;
     }
     if (rf_ok(result) && format == MAP_FORMAT_UNFILLED) {
         result = rf_map_unfilled_decode(&reader, &map);

@@ -99,7 +99,7 @@ static void name_condition(struct rf_slot *slot)
     uint8_t              facts[3 * 8 + RF_KEY_MAX];
     rf_assert(op->row.key.size <= RF_KEY_MAX && op->timestamp_ms == 0);
     rf_store_le(facts, slot->table->id, 8);
-    memset(facts + 8, 0, 16);
+    memset(facts + 8, 0, 16); /* part of the stored name (format/doc/row.md) */
     memcpy(facts + 24, op->row.key.data, op->row.key.size);
     rf_hash128(rf_slice(facts, 24 + op->row.key.size), ~slot->view->ring->seed, op->idem.hash);
     op->idem.whole = true;
