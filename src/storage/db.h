@@ -15,6 +15,7 @@
 #include "storage/part/policy.h"
 
 struct rf_db;
+struct rf_marks;
 struct rf_store;
 
 /* Opens, locks and recovers. Every start raises the generation, durably.
@@ -246,6 +247,10 @@ void rf_db_load_former(struct rf_db *db,
                        struct rf_engine *(*load)(void *context, uint64_t table,
                                                  const struct rf_engine *described),
                        void *context);
+
+/* The token ranges of a table that this node stored when it last ran (store_api/marks.h); borrowed. NULL if none are recorded.
+ * Call it before the stores are used. */
+const struct rf_marks *rf_db_stored_ranges(struct rf_db *db, uint64_t table);
 
 /* Adds the parts of this store to `sum`, which begins as zeros. */
 void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,

@@ -250,3 +250,10 @@ struct rf_result rf_marks_recover(struct rf_db *db)
     }
     return rf_result(RF_OK);
 }
+
+const struct rf_marks *rf_db_stored_ranges(struct rf_db *db, uint64_t table)
+{
+    const struct rf_store_table *found =
+        rf_tables_find(&rf_store_of_partition(db, 0)->tables, table);
+    return found == NULL ? NULL : found->parts[0].marks; /* all partitions have the same ranges */
+}

@@ -108,8 +108,10 @@ static struct rf_server_table *make_used(struct rf_catalog         *catalog,
     if (table == NULL) {
         return NULL;
     }
-    rf_table_slot_share_plugins(rf_table_slot_find(&catalog->tables, definition->name), table);
+    const struct rf_table_slot *slot = rf_table_slot_find(&catalog->tables, definition->name);
+    rf_table_slot_share_plugins(slot, table);
     rf_tables_set_places(table, places);
+    rf_placements_refuse_unproven(slot, table);
     table->definition = rf_blob_take(text);
     table->is_applied = definition->file_ms == 0;
     if (table->problem[0] != 0) {
@@ -251,6 +253,11 @@ static bool follow(struct rf_catalog *catalog, struct rf_table_slot *slot,
     if (keeps_file(catalog, atomic_load(&slot->table), definition)) {
         return true;
     }
+    const struct rf_server_table *before = atomic_load(&slot->table);
+    if (before != NULL &&
+        (definition->text == NULL || definition->incarnation != before->incarnation)) {
+        rf_placements_forget_ranges(slot); /* they belong to a table that was dropped */
+    }
     if (definition->text != NULL) {
         after = make_used(catalog, definition, definition->text, definition->places);
     }
@@ -316,6 +323,7 @@ static struct rf_server_table *make_again(struct rf_catalog            *catalog,
     }
     rf_table_slot_share_plugins(slot, table);
     rf_tables_set_places(table, before->places);
+    rf_placements_refuse_unproven(slot, table);
     table->definition = before->definition == NULL ? NULL : rf_blob_take(before->definition);
     table->file = before->file == NULL ? NULL : rf_blob_take(before->file);
     table->offer = before->offer;

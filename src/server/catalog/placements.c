@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "io/fs_posix.h"
+#include "ring/ranges.h"
 #include "server/catalog/tables.h"
 #include "server/catalog/versions.h"
 #include "storage/file/whole_file.h"
@@ -30,7 +31,7 @@ static void name_copy(const struct rf_server_table *table, char ret_name[NAME_SI
 
 bool rf_placements_has_right_one(const struct rf_server_table *table)
 {
-    return table->view.side[0].placement != NULL &&
+    return table->view.side[0].placement != NULL && !table->misplaces &&
            rf_places_fit(table->places, table->fingerprint,
                          table->view.side[0].placement->content_hash,
                          table->view.side[0].placement->replaced_hash);
@@ -46,6 +47,53 @@ struct rf_tie_advice rf_placements_tie_advice(uint64_t places)
             (unsigned long long)places);
     }
     return advice;
+}
+
+bool rf_placements_is_unproven(const struct rf_server_table *table)
+{
+    return !table->is_kept && !rf_tables_is_shipped(table->config.placement.plugin);
+}
+
+bool rf_placements_fit_disk(const struct rf_table_slot *slot, const struct rf_view *view,
+                            const struct rf_table *placed, uint64_t node)
+{
+    const struct rf_marks *stored = slot->stored_ranges;
+    if (stored == NULL || rf_view_moves(view)) {
+        return true;
+    }
+    struct rf_buf   owned = {0};
+    struct rf_range range;
+    rf_ranges_of(view, placed, node, &owned);
+    struct rf_slice rest = rf_buf_slice(&owned);
+    bool            fits = !owned.failed;
+    bool            has_tail = true; /* there are tokens after the last range */
+    uint64_t        next = 0;
+    while (fits && rf_ranges_next(&rest, &range)) {
+        fits = rf_marks_cover(stored, (struct rf_span){range.first, range.last}) &&
+               (next == range.first ||
+                !rf_marks_touch(stored, (struct rf_span){next, range.first - 1}));
+        has_tail = range.last != UINT64_MAX;
+        next = range.last + 1;
+    }
+    rf_buf_fini(&owned);
+    return fits && !(has_tail && rf_marks_touch(stored, (struct rf_span){next, UINT64_MAX}));
+}
+
+void rf_placements_refuse_unproven(const struct rf_table_slot *slot, struct rf_server_table *table)
+{
+    if (slot == NULL || slot->stored_ranges == NULL || !rf_placements_has_right_one(table)) {
+        return;
+    }
+    table->misplaces = true;
+    snprintf(table->problem, sizeof(table->problem),
+             "plugin '%s' " RF_OTHER_RANGES ", and run `ringfort plugin reload %s`",
+             table->config.placement.plugin, table->config.placement.plugin);
+}
+
+void rf_placements_forget_ranges(struct rf_table_slot *slot)
+{
+    rf_marks_free(slot->stored_ranges);
+    slot->stored_ranges = NULL;
 }
 
 bool rf_placements_load(struct rf_catalog *catalog, const struct rf_server_table *table,

@@ -4,6 +4,9 @@
  * `places` of the map names that version. An odd number is its rf_ring_fingerprint, which a rebuilt plugin has, too. An even one stands
  * for the bytes of its file, and is used when the fingerprint does not tell it from the version before. A file for ABI 1.0
  * cannot be loaded any more, so its port may name that number in its version.
+ *
+ * Neither proves that a file without a copy places the real ring alike, and a node deletes the rows that it no longer owns. So such a
+ * file is used only if it gives this node the token ranges that are recorded on its disk.
  * Thread: control's, or before there are threads. Blocks: on the disk. */
 #ifndef RF_SERVER_CATALOG_PLACEMENTS_H
 #define RF_SERVER_CATALOG_PLACEMENTS_H
@@ -20,6 +23,17 @@ struct rf_tie_advice {
     char text[160];
 };
 struct rf_tie_advice rf_placements_tie_advice(uint64_t places);
+/* Is the table placed by the file in plugins.dir, of which nothing proves that it has placed the rows? */
+bool rf_placements_is_unproven(const struct rf_server_table *table);
+/* Does the placed table give this node the slot's `stored_ranges`? True if they are unknown, or while owners change.
+ * @param placed the table in `view` */
+bool rf_placements_fit_disk(const struct rf_table_slot *slot, const struct rf_view *view,
+                            const struct rf_table *placed, uint64_t node);
+#define RF_OTHER_RANGES                                                                            \
+    "gives this node other token ranges than it stores, so items would be lost. Install a version that chooses the same nodes"
+/* Makes a definition unusable if the slot still has `stored_ranges`. Call it before other threads see the definition. */
+void rf_placements_refuse_unproven(const struct rf_table_slot *slot, struct rf_server_table *table);
+void rf_placements_forget_ranges(struct rf_table_slot *slot);
 /* Loads the table's copy. False: it has none, or one that is refused, which is logged. */
 bool rf_placements_load(struct rf_catalog *catalog, const struct rf_server_table *table,
                         const struct rf_plugin **ret_plugin);

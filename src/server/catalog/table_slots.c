@@ -154,6 +154,7 @@ void rf_table_slots_fini(struct rf_table_slots *slots)
     for (uint32_t i = 0; i < atomic_load(&slots->n); i++) {
         rf_server_table_drop(atomic_load(&slots->list[i].table));
         rf_server_table_drop(slots->list[i].next);
+        rf_marks_free(slots->list[i].stored_ranges);
     }
     rf_mem_free(slots->list);
     rf_mem_free((void *)slots->by_name);

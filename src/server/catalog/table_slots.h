@@ -11,6 +11,7 @@
 #include "ring/map_tables.h"
 #include "ring/view.h"
 #include "storage/part/policy.h"
+#include "store_api/marks.h"
 
 #define RF_TABLE_SLOTS (RF_MAP_TABLES_MAX + RF_TABLES_MAX) /* the map's names, and those of files */
 
@@ -26,6 +27,7 @@ struct rf_server_table {
     uint64_t               places;      /* as in the map: placements.h; 0: not known */
     uint64_t               fingerprint; /* rf_ring_fingerprint of this node's placement plugin */
     bool                   is_kept;     /* the data directory has a copy of it. Control's */
+    bool                   misplaces;   /* that plugin contradicts the slot's `stored_ranges` */
     uint32_t               incarnation; /* ring/map_tables.h */
     struct rf_buf          fixed;       /* its lines of config/fixed.h */
     struct rf_blob        *definition;  /* from the cluster's map; NULL: this node's file counts */
@@ -45,7 +47,9 @@ struct rf_table_slot {
     _Atomic(struct rf_engine *) former_engine;  /* that rows may still have to leave; or NULL */
     bool                        has_other_file; /* at the start: a file of the table is ignored */
     _Atomic bool
-        other_placement;    /* the file in plugins.dir cannot take the place of the one in use */
+        other_placement; /* the file in plugins.dir cannot take the place of the one in use */
+    /* The token ranges on this node's disk, until a placement plugin has reproduced them (placements.h); else NULL. Control's */
+    struct rf_marks *stored_ranges;
     struct rf_rate   rate;  /* host/control/rates.h */
     _Atomic uint64_t bytes; /* of its rows on this node, renewed once a second */
 };

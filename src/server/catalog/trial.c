@@ -164,10 +164,10 @@ static bool has_same_rows(const struct rf_view *view, const uint16_t *a, const u
 }
 
 /* Asks the new version about the real ring, since it may differ only for this cluster's racks or this number of copies.
- * @param placed the table in the view in use, or NULL; without replicas there, any answer is alike */
-static enum rf_rc place_anew(struct rf_plugin_trial *trial, const struct rf_server_table *table,
-                             const struct rf_table *placed, struct rf_plugin_use *use,
-                             bool *ret_alike)
+ * @param placed the table in the view in use; without replicas there, any answer is alike. NULL: the ranges on disk count */
+static enum rf_rc place_anew(struct rf_plugin_trial *trial, const struct rf_table_slot *slot,
+                             const struct rf_server_table *table, const struct rf_table *placed,
+                             struct rf_plugin_use *use, bool *ret_alike)
 {
     struct rf_table wanted = table->view;
     struct rf_view *view = NULL;
@@ -176,10 +176,11 @@ static enum rf_rc place_anew(struct rf_plugin_trial *trial, const struct rf_serv
         return refuse(trial, RF_NO_MEMORY, "out of memory");
     }
     const struct rf_table *anew = &view->tables[0];
-    *ret_alike = placed == NULL || (has_same_rows(view, placed->side[0].all.rows,
-                                                  anew->side[0].all.rows, anew->side[0].all.n) &&
-                                    has_same_rows(view, placed->side[1].all.rows,
-                                                  anew->side[1].all.rows, anew->side[1].all.n));
+    *ret_alike = placed == NULL ? rf_placements_fit_disk(slot, view, anew, trial->node)
+                                : (has_same_rows(view, placed->side[0].all.rows,
+                                                 anew->side[0].all.rows, anew->side[0].all.n) &&
+                                   has_same_rows(view, placed->side[1].all.rows,
+                                                 anew->side[1].all.rows, anew->side[1].all.n));
     rf_view_drop(view);
     return RF_OK;
 }
@@ -209,9 +210,13 @@ static enum rf_rc try_placement(struct rf_plugin_trial *trial, const struct rf_t
     if (slot->next != NULL) { /* the file may be meant for the table's other definition */
         return lacks && fits ? add_swap(trial, table) : RF_OK;
     }
-    enum rf_rc rc = place_anew(trial, table, placed, use, &alike);
+    enum rf_rc rc = place_anew(trial, slot, table, placed, use, &alike);
     if (rc != RF_OK) {
         return rc;
+    }
+    if (lacks && fits && !alike) {
+        return refuse(trial, RF_CONFLICT, "for the table '%s', this version " RF_OTHER_RANGES,
+                      slot->name);
     }
     if (lacks) {
         return fits
@@ -331,9 +336,9 @@ static void note_other_placement(const struct rf_plugin_trial *trial, const char
 }
 
 enum rf_rc rf_plugin_trial_init(struct rf_plugin_trial *trial, struct rf_catalog *catalog,
-                                const struct rf_view *view, const char *name)
+                                const struct rf_view *view, uint64_t node, const char *name)
 {
-    *trial = (struct rf_plugin_trial){.catalog = catalog, .view = view};
+    *trial = (struct rf_plugin_trial){.catalog = catalog, .view = view, .node = node};
     enum rf_rc rc = load_file(trial, name);
     for (uint32_t t = 0; t < catalog->tables.n && rc == RF_OK; t++) {
         rc = try_slot(trial, &catalog->tables.list[t]);
@@ -414,8 +419,13 @@ enum rf_rc rf_plugin_trial_take(struct rf_plugin_trial *trial, rf_table_replaced
     rf_registry_make_current(catalog->registry, trial->plugin);
     for (uint32_t t = 0; t < catalog->tables.n; t++) {
         struct rf_table_slot *slot = &catalog->tables.list[t];
-        if ((is_swapped(trial, atomic_load(&slot->table)) || is_swapped(trial, slot->next)) &&
-            !rf_defined_renew(catalog, slot, replaced, user)) {
+        if (!is_swapped(trial, atomic_load(&slot->table)) && !is_swapped(trial, slot->next)) {
+            continue;
+        }
+        if (trial->plugin->notes.note.kind == RF_KIND_PLACEMENT) {
+            rf_placements_forget_ranges(slot);
+        }
+        if (!rf_defined_renew(catalog, slot, replaced, user)) {
             return refuse(trial, RF_NO_MEMORY, "out of memory");
         }
     }

@@ -17,6 +17,7 @@ struct rf_plugin_trial {
     const struct rf_view   *view; /* the one in use */
     const struct rf_plugin *plugin;
     struct rf_buf swaps;    /* a pointer to each definition that can use the version at once */
+    uint64_t      node;     /* this one */
     struct rf_buf moves;    /* struct rf_plugin_trial_move each */
     const char   *moving;   /* a table that is on its way to this version, or NULL */
     char          why[512]; /* of a refusal */
@@ -24,7 +25,7 @@ struct rf_plugin_trial {
 
 /* No table changes. RF_OK; RF_NOT_FOUND, RF_INVALID_VALUE, RF_CONFLICT or RF_NO_MEMORY with `why`. Call rf_plugin_trial_fini in each case. */
 enum rf_rc rf_plugin_trial_init(struct rf_plugin_trial *trial, struct rf_catalog *catalog,
-                                const struct rf_view *view, const char *name);
+                                const struct rf_view *view, uint64_t node, const char *name);
 void       rf_plugin_trial_fini(struct rf_plugin_trial *trial);
 
 static inline uint32_t rf_plugin_trial_n_moves(const struct rf_plugin_trial *trial)

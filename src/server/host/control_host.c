@@ -604,6 +604,7 @@ struct rf_result rf_control_host_init(struct rf_control_host *host, struct rf_se
         snprintf(ret_why, 256, "the stored cluster state cannot be used: %s", rf_rc_text(made.rc));
         return made;
     }
+    RF_TRY(rf_verify_placements(host));
     atomic_store(&server->features, rf_control_map(host->control)->features); /* before any link */
     rf_stop_open(host);
     uv_timer_init(&host->base.loop.uv, &host->watch_timer);

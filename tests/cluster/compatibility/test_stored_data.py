@@ -310,6 +310,31 @@ def test_ported_placements_find_all_items():
 
 
 @pytest.mark.slow
+def test_ports_that_differ_only_on_the_real_ring_are_refused():
+    """They pass for the sample ring, or name the old file. With them, each node would delete its items as unowned."""
+    tied = "2.0+for.ec6e7b39d1673f3a"
+    with Kept("plugins/abi1") as cluster:
+        folder = own_plugins(cluster)
+        build_port(folder, "placement-skip", more=ON_REAL_RING)
+        build_port(folder, "placement-tied", tied)
+        cluster.start_all()
+        for _ in range(2):
+            for node in cluster.nodes:
+                problems = {table["name"]: table.get("problem", "") for table in node.status()["tables"]}
+                assert all("other token ranges than it stores" in problems[table] for table in ("skipping", "tied")), problems
+            cluster.restart()
+        for name in ("placement-skip", "placement-tied"):
+            assert all(answer.status_code == 409 and "other token ranges" in answer.text for answer in reload_on_each(cluster, name))
+
+        build_port(folder, "placement-skip")
+        build_port(folder, "placement-tied", tied, ON_REAL_RING)
+        assert all(answer.ok for name in ("placement-skip", "placement-tied") for answer in reload_on_each(cluster, name))
+        assert_items(cluster.nodes[0], cluster.expected["items"])
+        cluster.restart()
+        assert_items(cluster.nodes[1], cluster.expected["items"])
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("restores", [False, True], ids=["directories", "snapshots"])
 def test_ported_placements_at_the_first_start(restores):
     """A directory has a copy of the old plugin, which is passed over. A snapshot has none."""

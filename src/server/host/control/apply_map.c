@@ -8,6 +8,7 @@
 #include "io/clock.h"
 #include "ring/map_rights.h"
 #include "server/catalog/defined.h"
+#include "server/catalog/placements.h"
 #include "server/catalog/rights.h"
 #include "server/catalog/trial.h"
 #include "server/host/control_host.h"
@@ -154,6 +155,46 @@ static void list_again(struct rf_control_host *host)
     rf_list_tables(host);
     rf_control_set_tables(host->control, host->tables, host->n_tables, host->unusable);
     rf_control_set_files(host->control, host->files, host->n_files);
+}
+
+static bool is_reshaped(const struct rf_control_host *host, const struct rf_table_slot *slot)
+{
+    const struct rf_map_table *definition = rf_map_table(rf_control_map(host->control), slot->name);
+    return definition != NULL && definition->next != NULL;
+}
+
+struct rf_result rf_verify_placements(struct rf_control_host *host)
+{
+    struct rf_server *server = host->base.server;
+    uint64_t          seed = rf_token_seed(rf_control_cluster(host->control), server->hash_secret);
+    for (uint32_t t = 0; t < server->catalog.tables.n && rf_control_map(host->control)->epoch != 0;
+         t++) {
+        struct rf_table_slot   *slot = &server->catalog.tables.list[t];
+        struct rf_server_table *table = atomic_load(&slot->table);
+        const struct rf_marks  *stored = table != NULL && rf_placements_is_unproven(table)
+                                             ? rf_db_stored_ranges(server->db, table->view.id)
+                                             : NULL;
+        slot->stored_ranges = rf_marks_copy(stored);
+        if (stored != NULL && slot->stored_ranges == NULL) {
+            return rf_result(RF_NO_MEMORY);
+        }
+        if (stored == NULL || !rf_placements_has_right_one(table)) {
+            continue;
+        }
+        struct rf_view *view = NULL;
+        RF_TRY(rf_control_view(host->control, seed, &table->view, 1, NULL, &view));
+        if (is_reshaped(host, slot) ||
+            rf_placements_fit_disk(slot, view, &view->tables[0], rf_db_node(server->db))) {
+            rf_placements_forget_ranges(slot);
+        } else {
+            rf_placements_refuse_unproven(slot, table);
+            rf_log(RF_LOG_ERROR, "table_unusable", "table=%s text=\"%s\"", slot->name,
+                   table->problem);
+        }
+        rf_view_drop(view);
+    }
+    list_again(host);
+    return rf_result(RF_OK);
 }
 
 bool rf_apply_tables(struct rf_control_host *host)

@@ -5,6 +5,9 @@
 
 #include "server/host/server.h"
 
+/* Makes the tables unusable whose placement plugin contradicts the token ranges on disk (catalog/placements.h). Call it once, before
+ * there are threads. RF_OK or RF_NO_MEMORY. */
+RF_CHECKED struct rf_result rf_verify_placements(struct rf_control_host *host);
 /* Applies the table definitions of the control machine's map. Call it before each new view is built. Blocks: loads plugins, writes a
  * file. False: there was no memory for all of them. */
 bool rf_apply_tables(struct rf_control_host *host);

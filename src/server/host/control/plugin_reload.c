@@ -33,7 +33,8 @@ static struct rf_reload_answer try_file(struct rf_control_host *host, const char
     if (host->view == NULL || host->view_missing || host->stopping) {
         return answer;
     }
-    answer.rc = rf_plugin_trial_init(trial, &host->base.server->catalog, host->view, name);
+    answer.rc = rf_plugin_trial_init(trial, &host->base.server->catalog, host->view,
+                                     rf_db_node(host->base.server->db), name);
     if (answer.rc == RF_OK && rf_plugin_trial_n_moves(trial) != 0 && trial->swaps.size == 0 &&
         host->unusable != NULL) {
         answer.rc = RF_CONFLICT; /* the step would wait for this node */
