@@ -269,7 +269,9 @@ def test_a_wrong_clock_does_not_decide_what_has_expired(configured, offset_ms, r
     make_table(cluster, "carts", "conflict: {plugin: conflict-siblings}")
     for table in ("default", "carts"):
         assert n2.put("live", "v", table=table, ttl=600, w=3).ok and n2.put("expired", "v", table=table, ttl=1, w=3).ok
-    tokens = {name: json.loads(cluster.ask(n2, "token", "create", name, "--role", "admin", "--expires", life, "-o", "json"))["token"]
+    create = ("token", "create", "--role", "admin", "-o", "json", "--url", f"unix:{n2.dir}/data/admin.sock", "--expires")
+    # The expiry is rounded down to a second, so the short one may be over when the request arrives, and is refused then.
+    tokens = {name: until(lambda name=name, life=life: json.loads(cluster.cli(*create, life, name, check=False).stdout).get("token"), "the token exists")
               for name, life in (("live", "10m"), ("expired", "1s"))}
 
     def accepted(node):
