@@ -63,6 +63,11 @@ int rf_durable_replace(const char *path, struct rf_slice bytes, struct rf_durabl
     return error != 0 || options.skips_syncs ? error : sync_parent(path);
 }
 
+int rf_durable_rename(const char *from, const char *to)
+{
+    return rename(from, to) != 0 ? errno : sync_parent(to);
+}
+
 int rf_durable_mkdir(const char *path, struct rf_durable_options options)
 {
     struct stat found;

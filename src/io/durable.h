@@ -18,6 +18,8 @@ struct rf_durable_options {
 
 /* Writes the file under another name, and then renames it: nobody reads half of it. */
 int rf_durable_replace(const char *path, struct rf_slice bytes, struct rf_durable_options options);
+/* Within one folder. */
+int rf_durable_rename(const char *from, const char *to);
 /* A folder that exists stays as it is. */
 int rf_durable_mkdir(const char *path, struct rf_durable_options options);
 /* Makes all folders above the path. */

@@ -48,6 +48,15 @@ bool rf_save_text(struct rf_path path, struct rf_buf *text, unsigned mode)
     return saved;
 }
 
+bool rf_save_rename(struct rf_path from, struct rf_path to)
+{
+    int error = rf_durable_rename(from.text, to.text);
+    if (error != 0) {
+        rf_notice("cannot write %s: %s", to.text, strerror(error));
+    }
+    return error == 0;
+}
+
 bool rf_save_directory(struct rf_path path)
 {
     struct rf_durable_options options = {.mode = 0755, .skips_syncs = skips_syncs};

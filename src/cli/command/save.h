@@ -20,6 +20,8 @@ struct rf_path rf_path(const char *format, ...) __attribute__((format(printf, 1,
 RF_CHECKED bool rf_save(struct rf_path path, struct rf_slice content, unsigned mode);
 /* The same for a text that was collected in a buffer, which it frees. */
 RF_CHECKED bool rf_save_text(struct rf_path path, struct rf_buf *text, unsigned mode);
+/* Gives a file its final name, within one directory. */
+RF_CHECKED bool rf_save_rename(struct rf_path from, struct rf_path to);
 /* Makes a directory for its owner alone, and those above it. It may exist. */
 RF_CHECKED bool rf_save_directory(struct rf_path path);
 /* From now on this process does not wait for the disk. For scratch files, which a power cut may destroy. */

@@ -118,7 +118,8 @@ static int rekey_node(const struct rf_cli *cli, struct rf_site *site,
     rf_buf_printf(&hosts, "%s%s", options.san == NULL ? "" : ",",
                   options.san == NULL ? "" : options.san);
     struct rf_subject subject = {site->settings.name, "node", name, name, (const char *)hosts.data};
-    bool              made = !hosts.failed && rf_site_issue(site, &subject, days_of());
+    bool              made = !hosts.failed && rf_site_check_writable(site, name) &&
+                rf_site_issue(site, &subject, days_of());
     if (made && !cli->json) {
         printf(
             "%s has a new key, and a certificate for %s.\nCopy node.key and node.crt from %s/%s to the node; it loads them within two seconds.\n",
@@ -304,6 +305,11 @@ static bool is_named(const struct rf_cli *cli, const char *name)
     return false;
 }
 
+static bool is_renewed(const struct rf_cli *cli, const struct rf_issued_certificate *one)
+{
+    return one->newest && !one->revoked && (cli->n_words == 0 || is_named(cli, one->name));
+}
+
 static int check_renewable(const struct rf_cli *cli, const struct rf_site *site)
 {
     for (int i = 0; i < cli->n_words; i++) {
@@ -318,7 +324,12 @@ static int check_renewable(const struct rf_cli *cli, const struct rf_site *site)
             return RF_EXIT_FAILED;
         }
     }
-    return RF_EXIT_OK;
+    bool writable = !is_named(cli, AUTHORITY) || rf_site_check_writable(site, NULL);
+    for (size_t i = 0; writable && i < site->issued.n; i++) {
+        const struct rf_issued_certificate *one = &site->issued.list[i];
+        writable = !is_renewed(cli, one) || rf_site_check_writable(site, one->name);
+    }
+    return writable ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
 static int renew(const struct rf_cli *cli, struct rf_site *site, json_t *changed)
@@ -333,7 +344,7 @@ static int renew(const struct rf_cli *cli, struct rf_site *site, json_t *changed
     }
     for (size_t i = 0, n = site->issued.n; i < n; i++) {
         const struct rf_issued_certificate *one = &site->issued.list[i];
-        if (!one->newest || one->revoked || (cli->n_words != 0 && !is_named(cli, one->name))) {
+        if (!is_renewed(cli, one)) {
             continue;
         }
         X509 *renewed = rf_authority_renew(&site->authority, one->certificate, days_of());
@@ -388,6 +399,9 @@ static int revoke_meant(const struct rf_cli *cli, struct rf_site *site, const X5
 
 static int revoke_certificates(const struct rf_cli *cli, struct rf_site *site, json_t *changed)
 {
+    if (!rf_site_check_writable(site, NULL)) {
+        return RF_EXIT_FAILED;
+    }
     const char *word = cli->words[0];
     bool        is_file = rf_issued_newest(&site->issued, word) == NULL && access(word, F_OK) == 0;
     X509       *given = is_file ? rf_certificate_load(word) : NULL;

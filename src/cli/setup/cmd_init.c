@@ -147,14 +147,15 @@ static bool save_profile(struct rf_path path, const struct rf_site_node *nodes, 
 static bool save_profiles(const char *dir, const struct rf_site_node *nodes, int n)
 {
     const char *first = rf_site_region(&nodes[0]);
-    bool        saved = save_profile(rf_path("%s/profile.yaml", dir), nodes, n, first);
+    bool        saved = save_profile(rf_path("%s/" RF_SITE_UNFINISHED, dir), nodes, n, first);
     for (int i = 1; saved && i < n; i++) {
         const char *region = rf_site_region(&nodes[i]);
         if (strcmp(region, first) != 0) {
             saved = save_profile(rf_path("%s/profile-%s.yaml", dir, region), nodes, n, region);
         }
     }
-    return saved;
+    return saved &&
+           rf_save_rename(rf_path("%s/" RF_SITE_UNFINISHED, dir), rf_path("%s/profile.yaml", dir));
 }
 
 /* The directory as a word for a shell, since the steps are meant to be pasted. */

@@ -240,6 +240,18 @@ static bool check_empty(const char *path)
     return empty;
 }
 
+/* Marks the directory as unfinished before any other file is written. If it is so already, an interrupted run has left it, and nobody has
+ * been told to use its files: they are overwritten. */
+static bool begin(const char *dir)
+{
+    struct rf_path marker = rf_path("%s/" RF_SITE_UNFINISHED, dir);
+    if (access(marker.text, F_OK) != 0) {
+        return check_empty(dir) && rf_save(marker, rf_slice_str(""), RF_MODE_PUBLIC);
+    }
+    rf_remove_tree(rf_path("%s/issued", dir).text);
+    return true;
+}
+
 static void append_text(struct rf_buf *text, const char *key, const char *value)
 {
     if (value[0] != 0) {
@@ -297,7 +309,7 @@ bool rf_site_create(struct rf_site *site, const char *dir, const struct rf_site_
     char common_name[65]; /* the most that X.509 allows */
     *site = (struct rf_site){.dir = dir, .settings = *settings, .issued.dir = dir, .lock_fd = -1};
     snprintf(common_name, sizeof(common_name), "Ringfort CA (%.50s)", settings->name);
-    if (!rf_save_directory(rf_path("%s", dir)) || !lock(site) || !check_empty(dir) ||
+    if (!rf_save_directory(rf_path("%s", dir)) || !lock(site) || !begin(dir) ||
         !rf_authority_create(&site->authority, dir, common_name)) {
         return false;
     }
@@ -312,6 +324,10 @@ static bool load_settings(struct rf_site *site)
     struct rf_path     path = rf_path("%s/cluster.yaml", site->dir);
     struct rf_problems problems = {0};
     struct rf_document document = {0};
+    if (access(rf_path("%s/" RF_SITE_UNFINISHED, site->dir).text, F_OK) == 0) {
+        rf_notice("`ringfort init` was interrupted in %s; run it again", site->dir);
+        return false;
+    }
     if (access(path.text, F_OK) != 0) {
         rf_notice("there is no %s; name the directory that `ringfort init` has written with --dir",
                   path.text);
@@ -383,6 +399,23 @@ static bool publish_in(const struct rf_site *site, const char *dir)
 {
     return rf_certificate_save(rf_path("%s/ca.crt", dir), site->authority.certificate) &&
            rf_crl_save(rf_path("%s/crl.pem", dir), site->issued.crl);
+}
+
+bool rf_site_check_writable(const struct rf_site *site, const char *name)
+{
+    for (size_t i = 0; i < site->issued.n; i++) {
+        const struct rf_issued_certificate *one = &site->issued.list[i];
+        struct rf_path                      folder = folder_of(site, one);
+        bool is_meant = name == NULL ? one->role[0] == 0 : strcmp(one->name, name) == 0;
+        if (is_meant && access(folder.text, W_OK | X_OK) != 0 && errno != ENOENT) {
+            rf_notice(
+                "cannot write in %s: %s. Nothing was changed. If the folder belongs to a container's user, "
+                "run this command as root, which keeps the owner of each file",
+                folder.text, strerror(errno));
+            return false;
+        }
+    }
+    return true;
 }
 
 bool rf_site_publish(const struct rf_site *site)

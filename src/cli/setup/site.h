@@ -7,6 +7,8 @@
 
 #define RF_SITE_DAYS 825
 #define RF_SITE_DATA_DIR "/var/lib/ringfort"
+/* This file exists until `init` has written all others. Its last step renames it to profile.yaml. */
+#define RF_SITE_UNFINISHED ".unfinished"
 
 /* cluster.yaml: what the folders of all nodes have in common. */
 struct rf_site_settings {
@@ -38,7 +40,7 @@ struct rf_site_node {
     bool shares_host;
 };
 
-/* Makes the authority and the operator's token in a directory that is empty or missing. Call rf_site_close whatever the result. */
+/* Makes the authority and the operator's token in a directory that is empty, missing or unfinished. Call rf_site_close whatever the result. */
 RF_CHECKED bool rf_site_create(struct rf_site *site, const char *dir,
                                const struct rf_site_settings *settings);
 /* Opens such a directory, and keeps other commands out of it. Call rf_site_close whatever the result. */
@@ -79,6 +81,9 @@ RF_CHECKED bool rf_site_save_certificate(const struct rf_site               *sit
 /* Where the certificate or key of a node or client lies. @param suffix "crt" or "key" */
 struct rf_path rf_site_path(const struct rf_site *site, const struct rf_issued_certificate *one,
                             const char *suffix);
+/* May this user write the folder of a node or client? A command asks before it changes anything.
+ * @param name NULL: the folders of all nodes */
+RF_CHECKED bool rf_site_check_writable(const struct rf_site *site, const char *name);
 /* Writes ca.crt and crl.pem to the directory, and to the folders of all nodes that are still there. */
 RF_CHECKED bool rf_site_publish(const struct rf_site *site);
 

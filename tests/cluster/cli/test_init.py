@@ -1,5 +1,7 @@
 """`ringfort init` and `ringfort cert` with an operator's mistakes. test_operating.py runs clusters from their files."""
+import itertools
 import json
+import os
 import shutil
 import ssl
 import subprocess
@@ -179,3 +181,39 @@ def test_new_keys_outlast_a_power_cut(tmp_path):
     made = {tmp_path / call.removeprefix("made "): at for at, call in enumerate(calls) if call.startswith("made ")}
     assert {"sites", "ca.key", "token"} <= {path.name for path in made}
     assert [path for path, at in made.items() if f"synced {path.parent.stat().st_ino}" not in calls[at:]] == []
+
+
+STOP_AT_RENAME = r"""
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+int rename(const char *from, const char *to) { static int n; if (++n == atoi(getenv("STOP_AT"))) _exit(9); return renameat(AT_FDCWD, from, AT_FDCWD, to); }
+"""
+
+
+def test_an_interrupted_init_can_be_repeated(run, tmp_path):
+    """It is stopped before each of its files. A finished directory is never overwritten."""
+    with preloaded(tmp_path, STOP_AT_RENAME):
+        for at in itertools.count(1):
+            site = tmp_path / f"site{at}"
+            first = subprocess.run([BIN / "ringfort", "init", "prod", "n1=a", "--dir", site], env={**os.environ, "STOP_AT": str(at)}, capture_output=True, check=False)
+            if first.returncode == 0:
+                break
+            assert not (site / "profile.yaml").exists()
+            run("cert", "client", "app", "--dir", site, code=1)
+            run("init", "prod", "n1=a", "--dir", site)
+            assert verdict(site, site / "n1/node.crt").endswith(": OK\n") and len(list((site / "issued").iterdir())) == 1
+    assert at > 10 and "is not empty" in run("init", "prod", "n1=a", "--dir", site, code=1).stderr
+
+
+def test_cert_changes_nothing_if_a_folder_is_not_writable(run, tmp_path):
+    """As after a node's folder was given to the user of a container."""
+    run("init", "prod", "n1=a", "n2=b", "n3=c")
+    before = files(tmp_path / "prod")
+    (tmp_path / "prod/n2").chmod(0o500)
+    as_user = ["setpriv", "--securebits", "+noroot", "--bounding-set", "-all", "--inh-caps", "-all"] if os.geteuid() == 0 else []
+    for words in (("revoke", "n1"), ("renew",), ("renew", "ca"), ("node", "n2")):
+        done = subprocess.run([*as_user, BIN / "ringfort", "cert", *words, "--dir", "prod"], cwd=tmp_path, text=True, capture_output=True, check=False)
+        assert done.returncode == 1 and "cannot write in prod/n2" in done.stderr and files(tmp_path / "prod") == before, done
+    (tmp_path / "prod/n2").chmod(0o700)
