@@ -29,12 +29,15 @@ ones get 413. A write with `Content-Range` gets 400. All routes evaluate [`If-Ma
 | `Cache-Control` | `no-store`: a stored answer would be a stale read. Use `If-None-Match` to avoid fetching a value again |
 | `Ringfort-Replicas` | the nodes that have the item; a request to one of them is faster |
 | `Ringfort-Time` | the node's time in microseconds, if writes to the table may have a [stamp](clients.md#stamps) |
-| `Ringfort-Coordinator` | the node that has performed the request, because the one that got it lacks a plugin of the table |
+| `Ringfort-Coordinator` | the node that has performed the request, if the one that got it has passed it on |
 | `Allow` | with 405: the methods that the path has |
 | `Retry-After` | with 429 and 503: seconds |
 | `RateLimit-Policy`, `RateLimit` | with 429: the limit that was reached, and the seconds until it lets requests in again |
 
 A valid header `traceparent` (W3C Trace Context) gives the request its id, in errors and in the log.
+
+To reach a node through another one, put `/admin/v1/nodes/NAME/proxy` before the path, as in `/admin/v1/nodes/n2/proxy/admin/v1/status`. The request needs the same
+permissions as without the prefix. Event streams and routes without authentication cannot be reached that way.
 """
 
 

@@ -336,6 +336,9 @@ static CURLcode prepare(struct rf_http_exchange *exchange, const struct rf_http_
     }
     rf_buf_append_str(&url, exchange->client->socket_path != NULL ? "http://" : "https://");
     rf_buf_append_str(&url, exchange->client->address);
+    if (exchange->client->access.member != NULL) {
+        rf_buf_printf(&url, "/admin/v1/nodes/%s/proxy", exchange->client->access.member);
+    }
     rf_buf_append(&url, call->target, strlen(call->target) + 1);
     if (!url.failed && make_headers(exchange->client, call, &exchange->headers)) {
         set_connection(curl, exchange);

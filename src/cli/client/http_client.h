@@ -10,6 +10,7 @@ struct rf_http_access {
     const char *ca; /* PEM file; NULL: the system's authorities */
     const char *token;
     const char *cert, *key; /* PEM files; without `key` the key is in `cert` */
+    const char *member;     /* the node that is asked passes each request on to this one */
 };
 
 struct rf_http_client {

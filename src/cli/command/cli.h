@@ -24,6 +24,7 @@ struct rf_cli {
     uint32_t n_urls, url_at; /* url_at: the node that is asked first */
     uint32_t n_spare_urls; /* behind those: the other nodes of RINGFORT_URLS, which only stand in */
     const char *node, *ca, *token, *token_file, *client_cert, *client_key;
+    bool        is_proxied; /* the URLs lead to other nodes, which pass requests on to `node` */
     const char *profile; /* its name as given; after rf_profile_apply the file in force, or NULL */
     char        token_kept[256];  /* what `token` points to */
     const char *token_fault;      /* why the token cannot be sent; NULL: it can */

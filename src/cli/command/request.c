@@ -3,12 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/name.h"
 #include "cli/term/output.h"
 #include "http/json.h"
 
 #define TIMEOUT_MS 10000u
 #define TRIES 5u     /* as the clients make */
 #define LATE_MS 100u /* as a client waits before it knows its cluster */
+#define PROBE_MS 1000u
 #define POLL_US 200000u
 
 void rf_target_add(struct rf_buf *target, const char *before, const char *value)
@@ -28,7 +30,8 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32
     if (cli->token_fault != NULL) {
         return rf_err_set(&client->error, RF_INVALID_VALUE, "%s", cli->token_fault);
     }
-    struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key};
+    struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key,
+                                    cli->is_proxied ? cli->node : NULL};
     RF_TRY(rf_node_client_init(client, access, timeout_ms));
     client->http.deadline_us = cli->deadline_us;
     return rf_result(RF_OK);
@@ -278,6 +281,46 @@ int rf_cli_ask_to_print(struct rf_cli *cli, const char *method, const char *targ
     return code;
 }
 
+/* The name of the node that responds to `route`. "" if none does, or if it does not tell. Prints nothing. */
+static void probe(const struct rf_cli *route, char ret_name[RF_NAME_MAX + 1])
+{
+    struct rf_node_client client;
+    struct rf_http_result result = {0};
+    struct rf_http_call   call = {.method = "GET", .target = "/admin/v1/status"};
+    bool responds = rf_ok(rf_cli_client(route, route->url_at, PROBE_MS, &client)) &&
+                    rf_ok(rf_http_client_do(&client.http, &call, &result, &client.error));
+    json_t     *status = responds && result.status == 200 ? rf_cli_parse(&result) : NULL;
+    const char *name = json_string_value(json_object_get(status, "node"));
+    snprintf(ret_name, RF_NAME_MAX + 1, "%s", name == NULL ? "" : name);
+    json_decref(status);
+    rf_buf_fini(&result.body);
+    rf_node_client_fini(&client);
+}
+
+/* Prefers the node's own address, which works while it is cut off from the others. Behind a container's published port, a tunnel or the
+ * unix socket, that address may not be usable, or may even lead to another node. Then the node that has responded is the proxy. */
+static int choose_route(struct rf_cli *cli, uint32_t responded, const char *address)
+{
+    struct rf_cli direct = *cli, proxied = *cli;
+    char          at_address[RF_NAME_MAX + 1], behind_proxy[RF_NAME_MAX + 1] = "";
+    snprintf(direct.urls[0], RF_URL_SIZE, "https://%s", address);
+    memmove(proxied.urls[0], proxied.urls[responded], RF_URL_SIZE);
+    direct.n_urls = proxied.n_urls = 1;
+    direct.n_spare_urls = proxied.n_spare_urls = direct.url_at = proxied.url_at = 0;
+    proxied.is_proxied = true;
+    probe(&direct, at_address);
+    if (strcmp(at_address, cli->node) != 0) {
+        probe(&proxied, behind_proxy);
+    }
+    if (at_address[0] != 0 && strcmp(at_address, cli->node) != 0 && behind_proxy[0] == 0) {
+        rf_notice("%s cannot be reached: from here, its address %s leads to %s", cli->node, address,
+                  at_address);
+        return RF_EXIT_UNAVAILABLE;
+    }
+    *cli = behind_proxy[0] != 0 ? proxied : direct;
+    return RF_EXIT_OK;
+}
+
 int rf_cli_find_node(struct rf_cli *cli)
 {
     /* The command's output is not meant for this request. */
@@ -291,9 +334,7 @@ int rf_cli_find_node(struct rf_cli *cli)
                              : rf_cli_ask(&asking, "GET", (const char *)target.data,
                                           rf_slice(NULL, 0), &node);
     if (code == RF_EXIT_OK) {
-        snprintf(cli->urls[0], RF_URL_SIZE, "https://%s", rf_cli_text(node, "client"));
-        cli->n_urls = 1;
-        cli->n_spare_urls = 0;
+        code = choose_route(cli, asking.url_at, rf_cli_text(node, "client"));
     }
     json_decref(node);
     rf_buf_fini(&target);

@@ -10,7 +10,7 @@
 
 /* Appends `before` and the percent-encoded value, unless that is NULL. */
 void rf_target_add(struct rf_buf *target, const char *before, const char *value);
-/* Asks any node for the address of cli->node, which then is the only URL. Returns the exit code. */
+/* Leaves only one URL, through which cli->node is reached. Returns the exit code. */
 int rf_cli_find_node(struct rf_cli *cli);
 /* Makes a client that begins with this one of the URLs, and tries each node once. Results as of rf_node_client_init. */
 RF_CHECKED struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at,

@@ -222,6 +222,21 @@ static uint32_t connection_limit(const struct rf_shard_host *host)
     return max;
 }
 
+void rf_http_explain_refusal(const struct rf_http_conn *http, char ret_detail[200])
+{
+    uint32_t max = connection_limit(http->host);
+    if (http->address_full) {
+        snprintf(ret_detail, 200, "limits.max_connections_per_address is reached");
+    } else if (max < http->host->live.max_connections) {
+        snprintf(
+            ret_detail, 200,
+            "the node's limit of open files allows only %u connections; raise it (ulimit -n, LimitNOFILE or --ulimit nofile)",
+            max);
+    } else {
+        snprintf(ret_detail, 200, "limits.max_connections is reached");
+    }
+}
+
 static void enlist(struct rf_http_conn *http)
 {
     struct rf_clients *clients = http->host->clients;

@@ -162,4 +162,7 @@ bool rf_http1_is_full(const struct rf_http_conn *http);
 /* Nothing behind this request is read: where it ends is not known, or no more is wanted. */
 void rf_http1_end(struct rf_exchange *exchange);
 
+/* Names the limit that a connection with `only_refused` has exceeded. */
+void rf_http_explain_refusal(const struct rf_http_conn *http, char ret_detail[200]);
+
 #endif

@@ -42,10 +42,11 @@ static uint64_t now_ns(const struct rf_exchange *exchange)
     return rf_loop_now(&exchange->host->base.loop).mono_us * 1000;
 }
 
-/* Another member has counted the request for its role, and handed it over (relay.h). */
+/* Another member has counted the request for its role, and handed it over (relay.h). A proxy has not read the operations of a batch. */
 static bool is_counted(const struct rf_exchange *exchange)
 {
-    return exchange->conn->is_member;
+    return exchange->conn->is_member &&
+           rf_http_header(exchange->request, RF_PROXIED_FIELD).data == NULL;
 }
 
 enum rf_rc rf_quota_role(struct rf_exchange *exchange, char ret_detail[200])

@@ -5,6 +5,9 @@
 
 #include "server/http/exchange.h"
 
+/* The header field of a request that a member has passed on as a proxy (router.h). */
+#define RF_PROXIED_FIELD "ringfort-proxied"
+
 /* A request for items of the exchange's role. RF_OK, or RF_RATE_LIMITED with a sentence; the answer then has the header fields. */
 enum rf_rc rf_quota_role(struct rf_exchange *exchange, char ret_detail[200]);
 /* The request has so many operations besides the first one: they count, and make later requests wait. */

@@ -13,6 +13,7 @@
 #include "server/http/cors.h"
 #include "server/http/crowd.h"
 #include "server/http/quota.h"
+#include "server/http/relay.h"
 
 /* Bytes that a body without a length reserves ahead in the budget. More than RF_HOLD_FREE, which is never refused. */
 #define GROW_STEP (2 * RF_HOLD_FREE)
@@ -134,13 +135,13 @@ enum rf_rc rf_receive_head(struct rf_exchange *exchange, const struct rf_http_re
     rf_cors_note(exchange);
     take_trace(exchange);
     enum rf_rc rc = accept_head(exchange, ret_detail);
+    if (exchange->conn->only_refused && exchange->host->drained) {
+        ret_detail[0] = 0;
+        return RF_DRAINING;
+    }
     if (exchange->conn->only_refused) {
-        bool drained = exchange->host->drained;
-        snprintf(ret_detail, 200, "%s",
-                 drained                        ? ""
-                 : exchange->conn->address_full ? "limits.max_connections_per_address is reached"
-                                                : "limits.max_connections is reached");
-        return drained ? RF_DRAINING : RF_OVERLOADED;
+        rf_http_explain_refusal(exchange->conn, ret_detail);
+        return RF_OVERLOADED;
     }
     return rc;
 }
@@ -261,10 +262,14 @@ void rf_receive_handle(struct rf_exchange *exchange)
     if (rc == RF_OK) {
         rc = take_precondition(exchange, detail);
     }
-    if (rc == RF_OK) {
-        route->handler(exchange);
-    } else {
+    struct rf_slice member = rf_router_member(exchange->request->path);
+    if (rc != RF_OK) {
         rf_exchange_problem(exchange, rc, detail[0] == 0 ? NULL : detail, NULL);
+    } else if (member.size != 0 &&
+               !rf_slice_is(member, exchange->host->base.server->config.node.name)) {
+        rf_relay_proxy(exchange, member);
+    } else {
+        route->handler(exchange);
     }
     free_incoming(incoming);
 }

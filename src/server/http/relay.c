@@ -12,6 +12,7 @@
 #include "io/tls.h"
 #include "server/http/admit.h"
 #include "server/http/connection.h"
+#include "server/http/events.h"
 #include "server/http/quota.h"
 
 #define RELAYS_MAX 256u   /* connections of a thread; one request at a time on each */
@@ -22,6 +23,13 @@
 #define EXPIRY_MS                                                                                  \
     500u /* the other member knows the end of a token, and ends the wait with 304 first */
 #define TIMEOUT_TIMES 2u /* limits.request_timeout: the other member gives up first */
+
+/* How long the other member may take. */
+enum pace {
+    QUICK,     /* limits.request_timeout */
+    USUAL,     /* twice that, unless the request waits for a change */
+    UNLIMITED, /* while it is alive and the client waits */
+};
 
 /* A request on its way. */
 struct task {
@@ -96,7 +104,7 @@ static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
     rf_buf_append_str(
         to, rf_http_method_name(exchange->method == RF_HTTP_HEAD ? RF_HTTP_GET : exchange->method));
     rf_buf_append_str(to, " ");
-    rf_buf_append_slice(to, request->path);
+    rf_buf_append_slice(to, rf_router_own_path(request->path));
     rf_buf_append_str(to, request->query.size == 0 ? "" : "?");
     rf_buf_append_slice(to, request->query);
     rf_buf_append_str(to, " HTTP/1.1\r\nHost: member\r\n");
@@ -109,6 +117,9 @@ static void write_request(const struct rf_exchange *exchange, struct rf_buf *to)
         }
     }
     put_role(exchange, to);
+    if (rf_router_member(request->path).size != 0) {
+        rf_buf_append_str(to, RF_PROXIED_FIELD ": 1\r\n");
+    }
     rf_buf_append_str(to, "Content-Length: ");
     rf_buf_append_u64(to, exchange->body.size);
     rf_buf_append_str(to, "\r\n\r\n");
@@ -423,7 +434,7 @@ static bool ask(struct rf_shard_host *host, struct task *task)
     return true;
 }
 
-static bool begin(struct rf_exchange *exchange, const char *why, bool quick, uint64_t only)
+static bool begin(struct rf_exchange *exchange, const char *why, enum pace pace, uint64_t only)
 {
     rf_assert(exchange->n_ops == 0 && !exchange->done && exchange->request != NULL);
     if (exchange->conn->is_member || exchange->method > RF_HTTP_PATCH) {
@@ -435,9 +446,10 @@ static bool begin(struct rf_exchange *exchange, const char *why, bool quick, uin
     }
     task->exchange = exchange;
     struct rf_slice query = exchange->request->query;
-    task->waits = exchange->method <= RF_HTTP_HEAD && !quick && query.size != 0 &&
-                  memmem(query.data, query.size, "wait=", 5) != NULL;
-    task->quick = quick;
+    task->waits = pace == UNLIMITED ||
+                  (exchange->method <= RF_HTTP_HEAD && pace == USUAL && query.size != 0 &&
+                   memmem(query.data, query.size, "wait=", 5) != NULL);
+    task->quick = pace == QUICK;
     task->only = only;
     snprintf(task->why, sizeof(task->why), "%s", why);
     write_request(exchange, &task->request);
@@ -453,17 +465,43 @@ static bool begin(struct rf_exchange *exchange, const char *why, bool quick, uin
 
 bool rf_relay(struct rf_exchange *exchange, const char *why)
 {
-    return begin(exchange, why, false, 0);
+    return begin(exchange, why, USUAL, 0);
 }
 
 bool rf_relay_probe(struct rf_exchange *exchange, const char *why)
 {
-    return begin(exchange, why, true, 0);
+    return begin(exchange, why, QUICK, 0);
 }
 
 bool rf_relay_to(struct rf_exchange *exchange, uint64_t node, const char *why)
 {
-    return begin(exchange, why, true, node);
+    return begin(exchange, why, QUICK, node);
+}
+
+void rf_relay_proxy(struct rf_exchange *exchange, struct rf_slice name)
+{
+    const struct rf_view  *view = rf_shard_view(exchange->host->shard);
+    const struct rf_route *route = exchange->route;
+    char                   why[160];
+    if (route->right == RF_RIGHT_NONE ||
+        (route->media != NULL && strcmp(route->media, RF_EVENTS_MEDIA) == 0)) {
+        rf_exchange_problem(
+            exchange, RF_BAD_REQUEST,
+            "event streams and routes without authentication are not passed on; ask the node itself",
+            NULL);
+        return;
+    }
+    for (uint16_t m = 0; view != NULL && m < view->ring->n_members; m++) {
+        if (rf_slice_is(name, view->ring->members[m].name) &&
+            !rf_ring_is_former_id(view->ring, m)) {
+            snprintf(why, sizeof(why), "%s does not respond", view->ring->members[m].name);
+            if (!begin(exchange, why, UNLIMITED, view->ring->members[m].node)) {
+                rf_exchange_problem(exchange, RF_QUORUM_UNAVAILABLE, why, NULL);
+            }
+            return;
+        }
+    }
+    rf_exchange_problem(exchange, view == NULL ? RF_STARTING : RF_NODE_NOT_FOUND, NULL, NULL);
 }
 
 bool rf_relay_get(struct rf_shard_host *host, uint64_t node, struct rf_slice target,

@@ -1,4 +1,4 @@
-/* Requests for a table that this node cannot use, because it lacks a plugin, and those for another member's log: another member performs them, and its answer goes
+/* Requests for a table that this node cannot use, because it lacks a plugin, and those that are meant for another member: another member performs them, and its answer goes
  * to the client. They travel as HTTP to its port for peers, one hop at most. Thread: that of the host. */
 #ifndef RF_SERVER_HTTP_RELAY_H
 #define RF_SERVER_HTTP_RELAY_H
@@ -14,6 +14,8 @@ bool rf_relay(struct rf_exchange *exchange, const char *why);
 bool rf_relay_probe(struct rf_exchange *exchange, const char *why);
 /* As rf_relay_probe, for a request that only this member can perform. */
 bool rf_relay_to(struct rf_exchange *exchange, uint64_t node, const char *why);
+/* Passes a request whose path names another member (rf_router_member) on to that one, or responds with the reason why not. */
+void rf_relay_proxy(struct rf_exchange *exchange, struct rf_slice name);
 
 /* Who gets the body of an answer in place of a client, later and once. The body is empty if no answer has come. */
 struct rf_relay_caller {

@@ -7,6 +7,28 @@
 
 #define ROUTES_MAX 128u
 #define ALL_METHODS "GET, HEAD, POST, PUT, DELETE, PATCH"
+#define BEFORE_MEMBER "/admin/v1/nodes/"
+#define AFTER_MEMBER "/proxy"
+
+struct rf_slice rf_router_member(struct rf_slice path)
+{
+    size_t start = strlen(BEFORE_MEMBER), after = strlen(AFTER_MEMBER "/");
+    if (path.size <= start || memcmp(path.data, BEFORE_MEMBER, start) != 0) {
+        return rf_slice(NULL, 0);
+    }
+    const uint8_t *end = memchr(path.data + start, '/', path.size - start);
+    bool           is_proxy = end != NULL && (size_t)(path.data + path.size - end) >= after &&
+                    memcmp(end, AFTER_MEMBER "/", after) == 0;
+    return is_proxy ? rf_slice(path.data + start, (size_t)(end - path.data) - start)
+                    : rf_slice(NULL, 0);
+}
+
+struct rf_slice rf_router_own_path(struct rf_slice path)
+{
+    size_t size = rf_router_member(path).size;
+    size_t prefix = strlen(BEFORE_MEMBER AFTER_MEMBER) + size;
+    return size == 0 ? path : rf_slice(path.data + prefix, path.size - prefix);
+}
 
 static bool matches(const char *pattern, struct rf_slice path,
                     struct rf_slice ret_captured[RF_CAPTURES_MAX])
@@ -126,6 +148,7 @@ enum rf_rc rf_router_find(const struct rf_routes *routes, enum rf_http_method me
 {
     enum rf_http_method wanted = method == RF_HTTP_HEAD ? RF_HTTP_GET : method;
     const char         *pattern = NULL;
+    path = rf_router_own_path(path);
     if (rf_slice_is(path, "*")) { /* OPTIONS for the whole server: no route has that method */
         snprintf(ret_detail, 200, ALL_METHODS);
         return RF_METHOD_NOT_ALLOWED;
@@ -147,6 +170,6 @@ enum rf_rc rf_router_find(const struct rf_routes *routes, enum rf_http_method me
 void rf_router_capture(const struct rf_route *route, struct rf_slice path,
                        struct rf_slice ret_captured[RF_CAPTURES_MAX])
 {
-    bool found = matches(route->path, path, ret_captured);
+    bool found = matches(route->path, rf_router_own_path(path), ret_captured);
     rf_assert(found);
 }

@@ -62,6 +62,12 @@ struct rf_routes {
     uint32_t               n;
 };
 
+/* A path may have the prefix /admin/v1/nodes/NAME/proxy, so that this member performs the request (relay.h). The other functions here
+ * ignore the prefix. Returns NAME, which is empty without a prefix. */
+struct rf_slice rf_router_member(struct rf_slice path);
+/* The path without that prefix. */
+struct rf_slice rf_router_own_path(struct rf_slice path);
+
 /* The route of a method and a path. RF_OK; RF_ROUTE_NOT_FOUND, with a sentence that names the path that may be
  * meant; RF_METHOD_NOT_ALLOWED, with the methods that the path has ("GET, HEAD"). */
 enum rf_rc rf_router_find(const struct rf_routes *routes, enum rf_http_method method,
