@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "config/container.h"
 #include "config/regions_config.h"
 
 #define FILE_MAX (4u << 20) /* bytes; a line of a table has some 100 */
@@ -178,6 +179,15 @@ static const char *how_to_change(struct rf_slice setting)
                  "and the new value, and add it with `ringfort cluster join`";
 }
 
+/* The message points at the file, but a variable may have overridden that, now or at the first start. */
+static const char *name_variable(struct rf_slice setting)
+{
+    return !rf_in_container()                    ? ""
+           : rf_slice_is(setting, "node.rack")   ? ", in the file or with RINGFORT_RACK"
+           : rf_slice_is(setting, "node.region") ? ", in the file or with RINGFORT_REGION"
+                                                 : "";
+}
+
 /* One line holds two settings. Returns the one that has changed, with its former value. */
 static struct line split_place(const struct rf_node_config *config, const struct line *stored)
 {
@@ -235,8 +245,9 @@ static void report(const struct rf_node_config *config, const struct line *store
             TEXT(table), setting, TEXT(stored->value), TEXT(line->value));
     } else {
         rf_problem_of(problems, config->path, setting,
-                      "was %.*s at the first start and decides where data lies: set it back. %s",
-                      TEXT(stored->value), how_to_change(stored->setting));
+                      "was %.*s at the first start and decides where data lies: set it back%s. %s",
+                      TEXT(stored->value), name_variable(stored->setting),
+                      how_to_change(stored->setting));
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/hash.h"
+#include "config/container.h"
 #include "config/environment.h"
 #include "config/regions_config.h"
 
@@ -226,6 +227,29 @@ static void check_listen(const struct rf_node_config *config, const struct rf_do
     }
 }
 
+/* With these addresses a node would wait for its cluster for ever. Call it after fill_advertise. */
+static void check_advertised(const struct rf_node_config *config,
+                             const struct rf_document *document, struct rf_problems *problems)
+{
+    const struct rf_addresses *seeds = &config->cluster.seeds;
+    bool                       any = false;
+    (void)port_of(config->advertise.peer, &any);
+    if (any && rf_tree_find(document, "advertise.peer") != NULL) {
+        place(problems, document, "advertise", "peer",
+              "the other nodes cannot connect to that; write a name or an address of this machine");
+    }
+    for (uint32_t i = 0; i < seeds->n; i++) {
+        if (strcmp(seeds->list[i], config->advertise.client) == 0 &&
+            strcmp(seeds->list[i], config->advertise.peer) != 0) {
+            char why[3 * RF_ADDRESS_MAX];
+            snprintf(why, sizeof(why),
+                     "%s is this node's address for clients; a seed is a peer address, such as %s",
+                     seeds->list[i], config->advertise.peer);
+            place(problems, document, "cluster", "seeds", why);
+        }
+    }
+}
+
 /* Does the file set this key? */
 static bool gives(const struct rf_document *document, const char *section, const char *key)
 {
@@ -326,6 +350,10 @@ struct rf_result rf_node_config_read(struct rf_document    *document,
         keep_literal_paths(document, problems);
         (void)rf_environment_expand(document, problems);
     }
+    bool in_container = document->root.kind == RF_TREE_MAP && rf_in_container();
+    if (in_container) {
+        rf_container_override(document, problems);
+    }
     (void)rf_schema_apply(rf_node_settings, rf_n_node_settings, document, &document->root, &config,
                           problems)
         .rc;
@@ -340,6 +368,12 @@ struct rf_result rf_node_config_read(struct rf_document    *document,
         config.given.partitions = gives(document, "storage", "partitions");
     }
     fill_advertise(&config);
+    if (document->whole && document->root.kind == RF_TREE_MAP) {
+        check_advertised(&config, document, problems);
+    }
+    if (in_container && document->whole) {
+        rf_container_finish(&config, document, problems);
+    }
     *ret_config = config;
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
 }

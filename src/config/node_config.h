@@ -106,6 +106,10 @@ struct rf_node_config {
     } given; /* the file sets these itself */
 };
 
+/* A name that leads only to the node itself may just not list the other nodes yet, so it forms no cluster. Takes advertise.peer. */
+#define RF_OWN_SEED_ADVICE                                                                         \
+    "To form a cluster alone, a node needs exactly its own peer address, %s, as its seed."
+
 enum rf_durability { RF_DURABLE_GROUP, RF_DURABLE_INTERVAL, RF_DURABLE_NONE };
 #define RF_SYNC_INTERVAL_MS 10 /* for `durability: interval` */
 

@@ -14,6 +14,7 @@
 
 #define CANDIDATES_MAX 96u
 #define PEER_PORT ":7444"
+#define ADDRESS_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_*:[]%"
 #define SEPARATORS ", \t\r\n"
 
 /* ---- Values ------------------------------------------------------------------------------- */
@@ -154,13 +155,12 @@ static bool means_nothing(const struct rf_setting *row, const char *text)
            (strcasecmp(text, "none") == 0 || means_word(text, rf_slice_str("off")));
 }
 
-/* Is the text host:port, with a port of 1 to 65535? The host may be a name, an IPv4 address, or [IPv6]. */
-static bool is_address(const char *text)
+bool rf_schema_is_address(const char *text)
 {
     const char *colon = strrchr(text, ':');
     int64_t     port = 0;
     const char *rest = NULL;
-    if (colon == NULL || colon == text || strpbrk(text, " \t/@") != NULL) {
+    if (colon == NULL || colon == text || text[strspn(text, ADDRESS_LETTERS)] != 0) {
         return false;
     }
     if (text[0] != '[' && memchr(text, ':', (size_t)(colon - text)) != NULL) {
@@ -193,7 +193,7 @@ static struct rf_result parse_text(const struct rf_setting *row, const char *tex
     if (row->type == RF_SET_NAME && !rf_name_check(text)) {
         return refuse(why, "expected a name of letters, digits, '.', '_' and '-'");
     }
-    if (row->type == RF_SET_ADDRESS && !is_address(text)) {
+    if (row->type == RF_SET_ADDRESS && !rf_schema_is_address(text)) {
         snprintf(why, 160, "expected an address host:port, such as \"10.0.0.1:7444\"%s",
                  strchr(text, ':') == NULL ? "; the port is missing"
                  : text[0] != '[' && strchr(text, ':') != strrchr(text, ':') &&
@@ -416,7 +416,7 @@ static bool add_address(struct rf_addresses *addresses, enum rf_setting_type typ
     bool fits = type == RF_SET_ORIGINS    ? is_origin(text)
                 : type == RF_SET_NAMES    ? rf_is_name(text)
                 : type == RF_SET_PATTERNS ? rf_is_name_pattern(text)
-                                          : is_address(text);
+                                          : rf_schema_is_address(text);
     if (size > RF_ADDRESS_MAX || !fits) {
         return false;
     }

@@ -61,6 +61,9 @@ RF_CHECKED struct rf_result rf_schema_apply(const struct rf_setting *rows, uint3
                                             const struct rf_tree *map, void *ret_struct,
                                             struct rf_problems *problems);
 
+/* Is the text host:port, with a port of 1 to 65535? The host may be a name, an IPv4 address, or [IPv6]. */
+bool rf_schema_is_address(const char *text);
+
 /* The directory from which the relative paths of a document are taken. */
 void rf_schema_base_dir(const struct rf_document *document, char ret_dir[RF_PATH_MAX + 1]);
 

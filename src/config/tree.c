@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -124,6 +125,22 @@ static void keep(struct rf_problems *problems, bool warning, const char *file, u
     problems->n_list++;
 }
 
+/* "error: NAME=VALUE: …" */
+static void append_at_variable(struct rf_problems *problems, bool warning, const char *name,
+                               const char *text)
+{
+    char           whole[TEXT_MAX + 256];
+    const char    *value = getenv(name);
+    struct rf_buf *to = warning ? &problems->warnings : &problems->text;
+    size_t         from = to->size;
+    snprintf(whole, sizeof(whole), "%s=%.150s: %s", name, value == NULL ? "" : value, text);
+    rf_buf_append_str(to, warning ? "warning: " : "error: ");
+    append_clean(to, whole);
+    rf_buf_append_str(to, "\n");
+    sanitize_from(to, from);
+    keep(problems, warning, "", 0, 0, whole);
+}
+
 static void append_at(struct rf_problems *problems, bool warning,
                       const struct rf_document *document, uint32_t line, uint32_t column,
                       const char *text)
@@ -131,6 +148,12 @@ static void append_at(struct rf_problems *problems, bool warning,
     char           head[64];
     struct rf_buf *to = warning ? &problems->warnings : &problems->text;
     size_t         from = to->size;
+    problems->count += !warning;
+    problems->n_warnings += warning;
+    if (line >= RF_TREE_ORIGIN_LINE) {
+        append_at_variable(problems, warning, document->origins[line - RF_TREE_ORIGIN_LINE], text);
+        return;
+    }
     snprintf(head, sizeof(head), ":%u:%u: %s: ", line, column, warning ? "warning" : "error");
     rf_buf_append_str(to, document->path);
     rf_buf_append_str(to, head);
@@ -139,8 +162,6 @@ static void append_at(struct rf_problems *problems, bool warning,
     append_line(to, document, line, column);
     sanitize_from(to, from);
     keep(problems, warning, document->path, line, column, text);
-    problems->count += !warning;
-    problems->n_warnings += warning;
 }
 
 void rf_problem_at(struct rf_problems *problems, const struct rf_document *document, uint32_t line,

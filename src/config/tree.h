@@ -11,6 +11,10 @@
 #define RF_TREE_ENTRIES_MAX                                                                        \
     4096u /* entries of one map or list: the search for duplicates is quadratic */
 
+/* An entry that an environment variable has set has the line RF_TREE_ORIGIN_LINE + i, where i is an index of the document's `origins`. */
+#define RF_TREE_ORIGIN_LINE (2u * RF_TREE_SIZE_MAX)
+#define RF_TREE_ORIGINS_MAX 32u
+
 /* Digests of trees are stored, and contain these numbers. */
 enum rf_tree_kind {
     RF_TREE_SCALAR,
@@ -58,6 +62,7 @@ struct rf_document {
     struct rf_buf  source;
     struct rf_buf  resolved;     /* of a table file with variables: the text for other nodes */
     uint32_t       lines_before; /* in the file, before `source` */
+    const char    *origins[RF_TREE_ORIGINS_MAX]; /* static names of variables */
     struct rf_tree root;
     bool whole; /* the file was read to its end, so a key that is not in the tree is missing */
 };

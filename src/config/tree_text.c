@@ -115,3 +115,15 @@ void rf_tree_write_file(const struct rf_tree *root, struct rf_buf *text)
         }
     }
 }
+
+void rf_tree_write_without(const struct rf_tree *map, const char *key, struct rf_buf *text)
+{
+    for (uint32_t i = 0; i < map->n_children; i++) {
+        if (strcmp(map->children[i].key, key) != 0) {
+            rf_tree_write(&(struct rf_tree){.kind = RF_TREE_MAP,
+                                            .children = &map->children[i],
+                                            .n_children = 1},
+                          true, text);
+        }
+    }
+}

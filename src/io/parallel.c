@@ -67,3 +67,29 @@ void rf_parallel_run(void *context, void (*work)(void *argument, uint32_t index)
     rf_parallel_for(n_threads < THREADS_MAX ? n_threads : THREADS_MAX, n, run_call,
                     &(struct call){work, argument});
 }
+
+static void wait_for_gate(void *gate)
+{
+    uv_mutex_lock(gate);
+    uv_mutex_unlock(gate);
+}
+
+uint32_t rf_parallel_room(uint32_t n)
+{
+    uv_mutex_t   gate;
+    uv_thread_t *threads = RF_NEW_ARRAY(uv_thread_t, n);
+    uint32_t     begun = 0;
+    (void)uv_mutex_init(&gate);
+    uv_mutex_lock(&gate);
+    while (threads != NULL && begun < n &&
+           uv_thread_create(&threads[begun], wait_for_gate, &gate) == 0) {
+        begun++;
+    }
+    uv_mutex_unlock(&gate);
+    for (uint32_t i = 0; i < begun; i++) {
+        (void)uv_thread_join(&threads[i]);
+    }
+    uv_mutex_destroy(&gate);
+    rf_mem_free(threads);
+    return begun;
+}

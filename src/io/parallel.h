@@ -12,5 +12,7 @@ void rf_parallel_for(uint32_t n_threads, size_t                                 
 /* The same on as many threads as there are processors, 16 at most, in the form of rf_db_config.run_all. @param context is not used */
 void rf_parallel_run(void *context, void (*work)(void *argument, uint32_t index), void *argument,
                      uint32_t n);
+/* How many of `n` further threads the process can have at the same time. It finds out by starting them. */
+uint32_t rf_parallel_room(uint32_t n);
 
 #endif

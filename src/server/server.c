@@ -34,6 +34,7 @@
 
 #define EXIT_ROWS_DROPPED 3
 #define MEMORY_MIN_MIB 64u
+#define SPARE_THREADS 4u /* for name lookups, hooks and storage engines */
 
 #define SEGMENT_MAX (16u * 1024 * 1024) /* bytes of a WAL segment */
 /* The WAL allocates this much ahead, because syncing a file that has grown also commits the file system's journal. Allocating whole
@@ -438,6 +439,19 @@ static bool has_enough_memory(void)
     return mib >= MEMORY_MIN_MIB || fail_start(why);
 }
 
+/* libuv aborts the process if it cannot start its thread pool, so the limit is tried before. */
+static bool has_enough_threads(uint32_t n_shards)
+{
+    char     why[300];
+    uint32_t needed = rf_background_pool_size(n_shards) + 2 * n_shards + SPARE_THREADS;
+    uint32_t room = rf_parallel_room(needed);
+    snprintf(why, sizeof(why),
+             "the node needs %u threads, and can start only %u: raise the limit of processes "
+             "(--pids-limit, TasksMax or ulimit -u) or of memory, or lower node.threads",
+             needed, room);
+    return room == needed || fail_start(why);
+}
+
 /* A server whose start failed. The process ends without freeing it; the pointer keeps leak checks quiet. */
 static struct rf_server *volatile unfinished;
 
@@ -471,7 +485,9 @@ static int run_once(const char *config_path, const struct rf_process *process, e
     rf_log_keep();
     server->n_shards = count_threads(&server->config);
     rf_assert(server->n_shards >= 1 && server->n_shards <= RF_REQUEST_THREADS_MAX);
-    if (!has_enough_memory() || !get_random(&server->run, sizeof(server->run))) {
+    if (!has_enough_memory() ||
+        (process->n_restarts == 0 && !has_enough_threads(server->n_shards)) ||
+        !get_random(&server->run, sizeof(server->run))) {
         rf_quarantine_undo_start();
         unfinished = server;
         return 1;

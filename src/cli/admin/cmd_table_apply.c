@@ -8,6 +8,7 @@
 #include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "config/table_config.h"
+#include "config/tree_text.h"
 #include "ring/map_tables.h"
 
 struct loading {
@@ -15,10 +16,20 @@ struct loading {
     struct rf_problems problems;
 };
 
-static void keep_table(void *user, const struct rf_table_file *file)
+static struct {
+    bool ignores_replication;
+} options;
+
+static const struct rf_cli_option option_table[] = {
+    {"ignore-replication", NULL,
+     "leave out the `replication` of each table, so that the files of a larger cluster work on one node",
+     .flag = &options.ignores_replication, .stands_apart = true},
+    {0},
+};
+
+static void keep_text(struct loading *loading, const struct rf_table_file *file,
+                      struct rf_slice text)
 {
-    struct loading *loading = user;
-    struct rf_slice text = rf_document_text(file->document);
     if (text.size > RF_TABLE_TEXT_MAX) {
         rf_problem_in(&loading->problems, file->path,
                       "the definition of the table %s has more than 16 KiB", file->config->table);
@@ -28,6 +39,19 @@ static void keep_table(void *user, const struct rf_table_file *file)
                0) {
         rf_problem_in(&loading->problems, file->path, "cannot take the file as UTF-8 text");
     }
+}
+
+static void keep_table(void *user, const struct rf_table_file *file)
+{
+    struct rf_buf text = {0};
+    if (options.ignores_replication) {
+        rf_tree_write_without(&file->document->root, "replication", &text);
+    }
+    if (text.failed) {
+        rf_problem(&((struct loading *)user)->problems, "out of memory");
+    }
+    keep_text(user, file, text.size != 0 ? rf_buf_slice(&text) : rf_document_text(file->document));
+    rf_buf_fini(&text);
 }
 
 /* Loads all files, and checks what can be checked without a server. NULL: the problems are printed. */
@@ -195,7 +219,7 @@ static int run_table_apply(struct rf_cli *cli)
 }
 
 RF_COMMAND(table_apply, .name = "table apply", .words = {"FILE...", 1, 1024}, .asks = RF_ANY_NODE,
-           .run = run_table_apply,
+           .run = run_table_apply, .options = option_table, .takes = "ignore-replication",
            .help = "make tables, or change them, on all nodes; '-' is standard input",
            .example = "table apply carts.yaml");
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/mem.h"
+#include "config/tree_edit.h"
 #include "config/tree_text.h"
 
 bool rf_node_file_open(struct rf_node_file *file, struct rf_path path, const char *form)
@@ -18,73 +18,17 @@ bool rf_node_file_open(struct rf_node_file *file, struct rf_path path, const cha
     return !file->failed;
 }
 
-static char *copy_text(struct rf_node_file *file, const char *text, size_t size)
-{
-    char *copy = rf_mem_alloc(size + 1);
-    file->failed = file->failed || copy == NULL;
-    return copy == NULL ? NULL : memcpy(copy, text, size);
-}
-
-static void clear_entry(struct rf_tree *entry, enum rf_tree_kind kind, uint32_t line)
-{
-    char *key = entry->key;
-    entry->key = NULL;
-    rf_tree_fini(entry);
-    *entry = (struct rf_tree){.kind = kind, .key = key, .line = line, .key_line = line};
-}
-
-/* Finds or adds the entry of a map. NULL: failed. */
-static struct rf_tree *need_entry(struct rf_node_file *file, struct rf_tree *map,
-                                  struct rf_slice key)
-{
-    for (uint32_t i = 0; i < map->n_children; i++) {
-        if (rf_slice_is(key, map->children[i].key)) {
-            return &map->children[i];
-        }
-    }
-    char           *copy = copy_text(file, (const char *)key.data, key.size);
-    struct rf_tree *entry = copy == NULL ? NULL : rf_tree_add(map);
-    if (entry == NULL) {
-        rf_mem_free(copy);
-        return NULL;
-    }
-    entry->key = copy;
-    return entry;
-}
-
-/* Empties the entry of a setting, or adds it. NULL: there is no memory, or the name has more levels than a tree. */
 static struct rf_tree *clear_setting(struct rf_node_file *file, const char *setting, uint32_t line)
 {
-    struct rf_tree *entry = &file->document.root;
-    for (uint32_t depth = 1; depth < RF_TREE_DEPTH_MAX; depth++) {
-        size_t size = strcspn(setting, ".");
-        entry = need_entry(file, entry, rf_slice(setting, size));
-        if (entry == NULL) {
-            break;
-        }
-        if (setting[size] == 0) {
-            clear_entry(entry, RF_TREE_EMPTY, line);
-            return entry;
-        }
-        if (entry->kind != RF_TREE_MAP) {
-            clear_entry(entry, RF_TREE_MAP, line);
-        }
-        setting += size + 1;
-    }
-    file->failed = true;
-    return NULL;
+    struct rf_tree *entry = rf_tree_clear(&file->document, setting, line);
+    file->failed = file->failed || entry == NULL;
+    return entry;
 }
 
 static void put_text(struct rf_node_file *file, struct rf_tree *entry, const char *text, bool plain,
                      uint32_t line)
 {
-    file->failed = file->failed || entry == NULL;
-    if (entry != NULL) {
-        entry->kind = RF_TREE_SCALAR;
-        entry->text = copy_text(file, text, strlen(text));
-        entry->plain = plain;
-        entry->line = line;
-    }
+    file->failed = !rf_tree_set_text(entry, text, plain, line) || file->failed;
 }
 
 void rf_node_file_put(struct rf_node_file *file, const char *setting, const struct rf_tree *value,
@@ -107,10 +51,8 @@ void rf_node_file_set(struct rf_node_file *file, const char *setting, const char
     bool                  plain = before != NULL && before->kind == RF_TREE_SCALAR && before->plain;
     if (text[0] != 0) {
         put_text(file, clear_setting(file, setting, 0), text, plain, 0);
-    } else if (before != NULL) {
-        struct rf_tree *section =
-            need_entry(file, &file->document.root, rf_slice(setting, strcspn(setting, ".")));
-        rf_tree_remove(section, (uint32_t)(before - section->children));
+    } else {
+        rf_tree_unset(&file->document, setting);
     }
 }
 

@@ -5,10 +5,12 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import subprocess
 
 import pytest
 from harness.cluster import BIN, Cluster, until
+from harness.preload import preloaded
 
 SIGPIPE_IGNORED = 1 << (signal.SIGPIPE - 1)
 NEEDS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces need root")
@@ -160,3 +162,34 @@ def test_threads_follow_the_processors(node, how):
     assert processors_and_threads(node, size) == (expected, max(1, expected - 1))
     end(process)
     config.write_text(before)
+
+
+FEW_THREADS = r"""
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+int pthread_create(void *a, void *b, void *c, void *d)
+{
+    static _Atomic int n;
+    return ++n > 10 ? EAGAIN : ((int (*)(void *, void *, void *, void *))dlsym(RTLD_NEXT, "pthread_create"))(a, b, c, d);
+}
+"""
+
+
+def test_a_limit_of_threads_is_named(node, tmp_path):
+    with preloaded(tmp_path, FEW_THREADS):
+        assert start(node).wait(60) == 1
+    assert re.search(r"needs \d+ threads, and can start only 10: .*--pids-limit", node.log())
+
+
+def test_a_limit_of_open_files_is_named(node):
+    """Connections may take three quarters of the descriptors, which is far below limits.max_connections."""
+    process = start(node, ["prlimit", "--nofile=400:400"])
+    until(lambda: is_ready(node), "the node is ready")
+    with contextlib.ExitStack() as stack:
+        for _ in range(300):
+            stack.enter_context(socket.create_connection(("127.0.0.1", node.port)))
+        node.session.close()
+        refusal = until(lambda: (answer := node.get("k")).status_code == 503 and answer.text or node.session.close(), "a connection is refused")
+        assert "limit of open files allows only 300 connections" in refusal
+    end(process)

@@ -402,15 +402,19 @@ static void put_problem(struct rf_buf *body, struct problem *problem)
     }
 }
 
-static void put_seeds(struct rf_buf *advice, const struct rf_addresses *seeds)
+static void put_seeds(struct rf_buf *advice, const struct rf_node_config *config)
 {
-    struct names names = {0};
+    const struct rf_addresses *seeds = &config->cluster.seeds;
+    struct names               names = {0};
     for (uint32_t i = 0; i < seeds->n; i++) {
         add_name(&names, seeds->list[i]);
     }
     rf_buf_append_str(advice, " Its cluster.seeds are ");
     put_names(advice, &names);
     rf_buf_append_str(advice, ": start them, or see in its log why they do not answer.");
+    if (seeds->n == 1) {
+        rf_buf_printf(advice, " " RF_OWN_SEED_ADVICE, config->advertise.peer);
+    }
     rf_buf_fini(&names.json);
 }
 
@@ -427,7 +431,7 @@ static void put_cut_off(struct rf_buf *body, const struct verdict *verdict,
     rf_buf_append_str(&problem.advice, ".");
     if (verdict->n_nodes == 0 && config->cluster.seeds.n != 0 &&
         strcmp(verdict->cut_off.word, "starting") == 0) {
-        put_seeds(&problem.advice, &config->cluster.seeds);
+        put_seeds(&problem.advice, config);
     }
     put_problem(body, &problem);
 }

@@ -4,12 +4,14 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "io/clock.h"
 #include "io/resolver.h"
 #include "server/host/control_host.h"
 #include "server/host/threads/events.h"
 
 #define INTERVAL_MS 1000u
-#define PENDING_MS 20u /* between two looks at a lookup that is under way */
+#define PATIENCE_MS 10000u /* before a node without a cluster logs what it needs */
+#define PENDING_MS 20u     /* between two looks at a lookup that is under way */
 
 /* ---- Addresses ---------------------------------------------------------------------------- */
 
@@ -83,6 +85,22 @@ static bool look_up(struct rf_seed_name *seed)
     return found.is_pending && found.pending_us < INTERVAL_MS * 1000;
 }
 
+static void log_long_wait(struct rf_control_host *host)
+{
+    const struct rf_node_config *config = &host->base.server->config;
+    uint64_t waited_ms = rf_clock_now().mono_us / 1000 - host->base.server->started_ms;
+    if (!host->seed_names.has_warned && waited_ms > PATIENCE_MS &&
+        rf_control_cluster(host->control) == 0) {
+        host->seed_names.has_warned = true;
+        rf_log(
+            RF_LOG_WARN, "waiting_for_seeds",
+            "seeds=%u first=%s text=\"the node has no cluster yet. A new cluster forms when all seeds run, "
+            "have the same cluster.seeds, and respond on their peer ports. " RF_OWN_SEED_ADVICE
+            "\"",
+            config->cluster.seeds.n, config->cluster.seeds.list[0], config->advertise.peer);
+    }
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct rf_control_host *host = timer->data;
@@ -91,6 +109,7 @@ static void on_timer(uv_timer_t *timer)
         struct rf_seed_name *seed = &host->seed_names.list[i];
         is_pending = (seed->name != NULL && look_up(seed)) || is_pending;
     }
+    log_long_wait(host);
     uv_timer_start(timer, on_timer, is_pending ? PENDING_MS : INTERVAL_MS, 0);
 }
 

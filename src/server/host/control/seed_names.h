@@ -21,6 +21,7 @@ struct rf_seed_names {
     uv_timer_t          timer;
     char              **addresses; /* all that were ever found: links and messages name them */
     uint32_t            n_addresses, cap_addresses;
+    bool                has_warned; /* that no cluster has formed */
 };
 
 /* Fills in the seeds of the configuration: addresses, and NULL for names. */

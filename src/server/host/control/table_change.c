@@ -61,14 +61,7 @@ static struct rf_table_def *fit(const struct rf_catalog *catalog, struct rf_tabl
         change->notice, sizeof(change->notice),
         "the table has one copy of each key, for want of nodes; apply its file again when the cluster has %u",
         (unsigned)def->config.n);
-    for (uint32_t i = 0; i < def->document.root.n_children; i++) {
-        struct rf_tree *setting = &def->document.root.children[i];
-        if (strcmp(setting->key, "replication") != 0) {
-            rf_tree_write(
-                &(struct rf_tree){.kind = RF_TREE_MAP, .children = setting, .n_children = 1}, true,
-                &text);
-        }
-    }
+    rf_tree_write_without(&def->document.root, "replication", &text);
     rf_buf_append_str(&text, "replication: {n: 1, write_quorum: 1, read_quorum: 1}\n");
     rf_table_def_drop(def);
     struct rf_map_entry fitted =

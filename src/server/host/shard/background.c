@@ -262,10 +262,15 @@ static void end_job(struct rf_work_slot *slot)
 
 /* ---- Reads -------------------------------------------------------------------------------- */
 
+uint32_t rf_background_pool_size(uint32_t n_shards)
+{
+    return n_shards * RF_WORK_SLOTS + RF_POOL_READERS;
+}
+
 void rf_background_init(uint32_t n_shards)
 {
     char threads[16];
-    snprintf(threads, sizeof(threads), "%u", n_shards * RF_WORK_SLOTS + RF_POOL_READERS);
+    snprintf(threads, sizeof(threads), "%u", rf_background_pool_size(n_shards));
     (void)uv_os_setenv("UV_THREADPOOL_SIZE", threads); /* if this fails, reads may wait for jobs */
 }
 

@@ -95,6 +95,8 @@ struct rf_background {
 
 /* The pool has so many threads for reads, and one more for each work slot of each shard. So no job keeps a read waiting. */
 #define RF_POOL_READERS 16u
+/* The number of threads in libuv's pool. */
+uint32_t rf_background_pool_size(uint32_t n_shards);
 /* Sizes libuv's pool of threads; before anything uses it. Thread: the starting one. */
 void rf_background_init(uint32_t n_shards);
 /* Has libuv start the threads of its pool now. Later they might inherit SCHED_BATCH, and keep it. Thread: the host's. */
