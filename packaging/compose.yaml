@@ -1,4 +1,4 @@
-# Three nodes on one machine, to develop against (docs/install.md). Build the image `ringfort` first.
+# Three nodes on one machine, to develop against (docs/containers.md). Build the image `ringfort` first. This file needs Compose 2.
 name: ringfort
 
 x-node: &node
@@ -11,32 +11,34 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  healthcheck: {interval: 500ms, retries: 60} # `up --wait` returns after the first check that passes
 
-x-cluster: &cluster
-  RINGFORT_CLUSTER: local
-  RINGFORT_SEEDS: n1:7444,n2:7444,n3:7444
+x-all: &all
+  RINGFORT_GOSSIP_INTERVAL: 200ms # a new cluster forms after two intervals
 
 services:
-  # Writes the certificates and the token, at the first start.
+  # Writes the certificates and the token, at the first start. `init` writes profile.yaml last, and repeats an interrupted run.
   setup:
     image: ringfort
     pull_policy: never
-    command: [sh, -c, "test -e /etc/ringfort/profile.yaml || ringfort init local n1=n1 n2=n2 n3=n3 --san localhost,127.0.0.1 --dir /etc/ringfort"]
+    network_mode: none
+    command: [sh, -c, "test -e /etc/ringfort/profile.yaml || ringfort init local n1=n1 n2=n2 n3=n3 --san localhost,127.0.0.1 --dir /etc/ringfort >/dev/null"]
     volumes: ["files:/etc/ringfort"]
     healthcheck: {disable: true}
+  # Each node advertises its published port, so that the console's links and clients that route by key work on the host.
   n1:
     <<: *node
-    environment: {<<: *cluster, RINGFORT_NODE: n1, RINGFORT_HOST: n1, RINGFORT_FILES: /etc/ringfort/n1}
+    environment: {<<: *all, RINGFORT_FILES: /etc/ringfort/n1, RINGFORT_CLIENT_ADDRESS: "localhost:7443"}
     volumes: ["files:/etc/ringfort:ro", "n1:/var/lib/ringfort"]
     ports: ["127.0.0.1:7443:7443"]
   n2:
     <<: *node
-    environment: {<<: *cluster, RINGFORT_NODE: n2, RINGFORT_HOST: n2, RINGFORT_FILES: /etc/ringfort/n2}
+    environment: {<<: *all, RINGFORT_FILES: /etc/ringfort/n2, RINGFORT_CLIENT_ADDRESS: "localhost:7445"}
     volumes: ["files:/etc/ringfort:ro", "n2:/var/lib/ringfort"]
     ports: ["127.0.0.1:7445:7443"]
   n3:
     <<: *node
-    environment: {<<: *cluster, RINGFORT_NODE: n3, RINGFORT_HOST: n3, RINGFORT_FILES: /etc/ringfort/n3}
+    environment: {<<: *all, RINGFORT_FILES: /etc/ringfort/n3, RINGFORT_CLIENT_ADDRESS: "localhost:7447"}
     volumes: ["files:/etc/ringfort:ro", "n3:/var/lib/ringfort"]
     ports: ["127.0.0.1:7447:7443"]
 

@@ -4,6 +4,7 @@ import shutil
 import tempfile
 
 import pytest
+from harness.podman import Podman
 from harness.roots import Root, package
 
 
@@ -41,3 +42,19 @@ def installed(base, session_scratch):
     root = base.copy(session_scratch / "installed")
     root.install(package("ringfort_*.deb"))
     return root
+
+
+@pytest.fixture(scope="session")
+def podman_with_image(base, session_scratch):
+    (session_scratch / "podman").mkdir()
+    with Podman(session_scratch / "podman") as one:
+        one.build_ringfort(base)
+        yield one
+
+
+@pytest.fixture
+def podman(podman_with_image, scratch):
+    """Podman with the image `ringfort`. The test's containers go before its scratch folder does."""
+    scratch.chmod(0o755)
+    yield podman_with_image
+    podman_with_image.clear()

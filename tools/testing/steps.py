@@ -79,7 +79,7 @@ def soak(name: str, arguments: str, tools: tuple[str, ...] = ()) -> Step:
 LINTERS = ("clang", "rust", "go", "linters", "ruff")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript", "jq")
-CONTAINERS, ELSEWHERE = "tests/packages/test_containers.py", "tests/packages/test_elsewhere.py"
+IMAGE, CHART, ELSEWHERE = (f"tests/packages/test_{name}.py" for name in ("image", "chart", "elsewhere"))
 FAULTY_PLUGINS = "bad_plugins quarantine"
 KUBERNETES, AARCH64 = "tests/packages/test_kubernetes.py", "tests/packages/test_aarch64.py"
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
@@ -116,9 +116,9 @@ ADDED_BY_RELEASE = {
               suite("large-fault", ("fault",), "large", tools=("release-build",)),
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
     "tsan": in_parts(4, "tsan", ("cluster",), WITHOUT_TOOLS, "tsan", TSAN_LEAVES_OUT, (), TSAN_WORKERS),
-    "packages": [installed("debs", f"--ignore {CONTAINERS} --ignore {ELSEWHERE} --ignore {KUBERNETES} --ignore {AARCH64} tests/packages",
+    "packages": [installed("debs", "".join(f"--ignore {file} " for file in (IMAGE, CHART, ELSEWHERE, KUBERNETES, AARCH64)) + "tests/packages",
                            ("pip", "npm")),
-                 installed("containers", CONTAINERS, ("helm", "docker-compose")),
+                 installed("containers", f"{IMAGE} {CHART}", ("podman", "helm", "docker-compose")),
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],

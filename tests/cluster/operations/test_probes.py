@@ -3,7 +3,7 @@ import os
 import subprocess
 
 import pytest
-from harness.cluster import ROOT, until
+from harness.cluster import BIN, ROOT, until
 from harness.engines import fill
 from harness.fleet import Fleet
 from harness.mishaps import readiness, wait_serving
@@ -11,7 +11,7 @@ from harness.replacement import start_throttled, unthrottle
 from harness.settings import PATIENT, SHORT_DEATH
 
 pytestmark = pytest.mark.slow
-READY, HEALTHCHECK = ROOT / "packaging/helm/ringfort/files/ready.sh", ROOT / "packaging/healthcheck.sh"
+READY, HEALTHCHECK = ROOT / "packaging/helm/ringfort/files/ready.sh", ROOT / "packaging/container/healthcheck.sh"
 # Stands in for the DNS of Kubernetes, which knows the pods that exist.
 GETENT = '#!/bin/sh\nshift\nfor name; do case " $PODS " in *" $name "*) ;; *) exit 2 ;; esac; done\n'
 
@@ -29,9 +29,10 @@ def passes(script, node):
     """Runs the script as in the node's container. Each node of the fleet has a pod, which exists while the node runs."""
     fleet, text = node.cluster, script.read_text()
     (fleet.dir / "pods").write_text("".join(f"{one.name}.test\n" for one in fleet.nodes))
-    for inside, here in (("/var/lib/ringfort", "data"), ("/etc/ringfort/config", ".."), ("/dev/shm", ".")):
+    for inside, here in (("/var/lib/ringfort", "data"), ('$(dirname "$0")', str(script.parent)), ("/etc/ringfort/config", ".."), ("/dev/shm", ".")):
         text = text.replace(inside, here)
-    env = {"PATH": f"{fleet.dir}:{os.environ['PATH']}", "RINGFORT_NODE": node.name, "PODS": " ".join(f"{one.name}.test" for one in fleet.running())}
+    env = {"PATH": f"{fleet.dir}:{BIN}:{os.environ['PATH']}", "RINGFORT_NODE": node.name, "RINGFORT_FILES": str(node.dir),
+           "PODS": " ".join(f"{one.name}.test" for one in fleet.running())}
     return subprocess.run(["sh", "-c", text], cwd=node.dir, env=env, capture_output=True).returncode == 0
 
 
@@ -71,7 +72,7 @@ def test_the_image_is_healthy_from_the_first_readiness_on(fleet):
     fleet.nodes[0].json("/admin/v1/plan/commit", "POST")
     until(lambda: readiness(n4) == "rebuilding", "n4 takes over")
     assert passes(HEALTHCHECK, n4)
-    (n4.dir / "ringfort-was-ready").unlink()  # as in a new container
+    next(n4.dir.glob("ringfort-was-ready-*")).unlink()  # as in a new container
     assert not passes(HEALTHCHECK, n4)
     unthrottle(n4)
     until(lambda: passes(HEALTHCHECK, n4), "n4 has its data")

@@ -20,14 +20,14 @@ def shipped(tmp_path_factory):
     return sections
 
 
-@pytest.mark.parametrize("file", ["packaging/container.yaml", "etc/ringfort.yaml"])
+@pytest.mark.parametrize("file", ["packaging/container/from-variables.yaml", "etc/ringfort.yaml"])
 def test_packages_have_the_settings_of_init(shipped, file):
     with_defaults = yaml.safe_load(re.sub(r"\$\{\w+:-(.*?)\}", r"\1", (ROOT / file).read_text()))
     for name, section in shipped.items():
         assert section.items() <= with_defaults.get(name, {}).items()
 
 
-@pytest.mark.parametrize("file", ["packaging/container.yaml", "etc/ringfort.yaml"])
+@pytest.mark.parametrize("file", ["packaging/container/from-variables.yaml", "etc/ringfort.yaml"])
 def test_packages_refuse_revoked_certificates(file):
     assert yaml.safe_load((ROOT / file).read_text())["tls"]["crl"].endswith("crl.pem")
 

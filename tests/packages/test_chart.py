@@ -1,16 +1,12 @@
-"""Buildah builds the image. Its nodes run in namespaces, as an engine would start them from the compose file and the chart."""
-import contextlib
+"""The Helm chart: what it renders, and its pods as containers of the image under Podman."""
 import json
 import os
 import re
-import shlex
 import shutil
-import signal
-import subprocess
 
 import pytest
 import yaml
-from harness.roots import ROOT, Network, blocks, child_of, run, until
+from harness.roots import ROOT, blocks, run, until
 
 CHART = ROOT / "packaging/helm/ringfort"
 AUDIT = ("--set", "audit.enabled=true", "--set", "audit.write={*}")
@@ -18,123 +14,20 @@ VALUES = ["--set", "cluster=prod", "--set", "image.repository=registry.invalid/r
 BACKUP = ["--set", "backup.enabled=true,backup.tokenSecret=saver"]
 
 
-class Image:
-    def __init__(self, base, folder):
-        buildah = ["buildah", "--root", folder / "storage", "--runroot", folder / "run", "--storage-driver", "vfs"]
-        bare = run(*buildah, "from", "scratch").strip()
-        run(*buildah, "add", "--quiet", bare, base.path, "/")
-        run(*buildah, "commit", "--quiet", "--rm", bare, "localhost/base")
-        run("unshare", "--mount", *buildah, "build", "--isolation", "chroot", "--format", "docker", "--pull-never", "--build-arg", "BASE=localhost/base",
-            "-f", "packaging/Containerfile", "-t", "ringfort", ".", cwd=ROOT)
-        self.config = json.loads(run(*buildah, "inspect", "--type", "image", "ringfort"))["Docker"]["config"]
-        self.path = run(*buildah, "mount", run(*buildah, "from", "--pull-never", "ringfort").strip()).strip()
-
-
-class Container:
-    """A command of the image: process 1 of its namespace, with the image's user, and able to write only its volumes."""
-
-    def __init__(self, image, network, command, env, mounts, log):
-        variables = [*image.config["Env"], *(f"{name}={value}" for name, value in env.items())]
-        self.log, self.enter = log, ["env", "-i", *variables, shutil.which("chroot"), f"--userspec={image.config['User']}", image.path]
-        steps = [["mount", "--bind", image.path, image.path], ["mount", "-t", "proc", "proc", f"{image.path}/proc"]]
-        for source, target, read_only in [("/dev", "/dev", True), *mounts]:
-            steps += [["mkdir", "-p", image.path + target] if os.path.isdir(source) else ["touch", image.path + target],
-                      ["mount", "--bind", "-o", "ro" if read_only else "rw", str(source), image.path + target]]
-        steps += [["mount", "-o", "remount,bind,ro", image.path], ["exec", "setpriv", "--no-new-privs", *self.enter, *command]]
-        with log.open("a") as file:
-            self.process = subprocess.Popen(["ip", "netns", "exec", network, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec",
-                                             "\n".join(map(shlex.join, steps))], stdin=subprocess.DEVNULL, stdout=file, stderr=file)
-
-    def pid(self):
-        assert self.process.poll() is None, self.log.read_text()
-        return until(lambda: child_of(self.process), "the container runs")
-
-    def run(self, *command, code=0):
-        return run("nsenter", "--target", self.pid(), "--mount", "--net", "--pid", *self.enter, *command, code=code)
-
-    def passes(self, *command):
-        return self.run("sh", "-c", '"$@" && echo passed', "sh", *command, code=None).endswith("passed\n")
-
-    def stop(self):
-        os.kill(int(self.pid()), signal.SIGTERM)
-        assert self.process.wait(60) == 0, self.log.read_text()
-
-    def close(self):
-        """--kill-child is not enough: the kernel forgets that signal when the child changes its user."""
-        if self.process.poll() is None and (child := child_of(self.process)):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(int(child), signal.SIGKILL)
-        self.process.kill()
-        self.process.wait()
-
-
-@pytest.fixture(scope="module")
-def image(base, module_scratch):
-    return Image(base, module_scratch)
-
-
-@pytest.fixture
-def stack(scratch):
-    with contextlib.ExitStack() as one:
-        yield one
-
-
 def hosts_file(folder, names):
+    """Stands in for the DNS of Kubernetes. The names get the addresses 10.0.0.1 and following."""
     (folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.0.0.{number} {name}\n" for number, name in enumerate(names, 1)))
-    return folder / "hosts", "/etc/hosts", True
 
 
-def test_image(image, stack, scratch):
-    """It does not run as root, and names a variable that is missing. The manual names all of them."""
-    assert image.config["User"] == "7443:7443" and os.path.getsize(f"{image.path}/etc/ssl/certs/ca-certificates.crt")  # for S3
-    assert image.config["Healthcheck"]["StartPeriod"] >= 30 * 86400 * 10**9, "no rebuild outlasts it"
-    node = Container(image, stack.enter_context(Network(1)).hosts[0], image.config["Cmd"], {}, [], scratch / "log")
-    assert node.process.wait(60) == 2 and "RINGFORT_NODE" in node.log.read_text()
-    variables = set(re.findall(r"\$\{(\w+)", (ROOT / "packaging/container.yaml").read_text()))
-    assert variables and not [name for name in variables if f"`{name}`" not in (ROOT / "docs/install.md").read_text()]
-
-
-def test_compose(image, stack, scratch):
-    """The nodes become healthy, serve a client with the token, stop on SIGTERM, and keep their data through a second `up`."""
-    services = json.loads(run("docker-compose", "-f", ROOT / "packaging/compose.yaml", "config", "--format", "json"))["services"]
-    names = ["n1", "n2", "n3", "setup"]
-    assert sorted(services) == names
-    networks = dict(zip(names, stack.enter_context(Network(4)).hosts, strict=True))
-    _, *health_check = image.config["Healthcheck"]["Test"]
-
-    def start(name):
-        service, mounts = services[name], [hosts_file(scratch, names)]
-        for volume in service["volumes"]:
-            if not (scratch / volume["source"]).exists():  # a new volume begins as a copy of the image's directory
-                run("cp", "-a", image.path + volume["target"], scratch / volume["source"])
-            mounts.append((scratch / volume["source"], volume["target"], volume.get("read_only", False)))
-        command = service.get("command") or image.config["Cmd"]
-        env = service.get("environment", {})
-        if name == "n1":
-            run("install", "-d", "-o", "7443", scratch / "audit")
-            mounts.append((scratch / "audit", "/var/log/ringfort", False))
-            env |= {"RINGFORT_AUDIT_FILE": "/var/log/ringfort/audit.log", "RINGFORT_AUDIT_WRITE": "cards,def*"}
-        container = Container(image, networks[name], command, env, mounts, scratch / f"{name}.log")
-        return stack.enter_context(contextlib.closing(container))
-
-    client = ["ringfort", "--url", "https://localhost:7443", "--ca", "/etc/ringfort/ca.crt", "--token-file", "/etc/ringfort/token"]
-    for first in (True, False):
-        setup = start("setup")
-        assert setup.process.wait(60) == 0, setup.log.read_text()
-        nodes = [start("n1")]
-        if first:
-            until(lambda: "not_ready" in nodes[0].run(*health_check, code=None), "n1 waits for the others")
-            assert not nodes[0].passes(*health_check)
-        nodes += [start("n2"), start("n3")]
-        until(lambda: all(node.passes(*health_check) for node in nodes), "all are healthy")
-        if first:
-            nodes[0].run(*client, "put", "greeting", "hello")
-        assert nodes[2].run(*client, "get", "greeting", "--strong") == "hello\n"
-        assert '"key":"greeting"' in nodes[1].run(*client, "changes", "--once")
-        assert "n3" in nodes[1].run("ringfort", "status")
-        for node in nodes:
-            node.stop()
-    assert 'op=put table=default key="greeting"' in (scratch / "audit/audit.log").read_text()
+def options_of(pod, container, address, env, volumes, scratch):
+    """The options of `podman run` for a container of a pod, up to its command."""
+    user, limits = pod["securityContext"], container["securityContext"]
+    assert limits["readOnlyRootFilesystem"] and limits["capabilities"] == {"drop": ["ALL"]} and not limits["allowPrivilegeEscalation"]
+    mounts = [f"{volumes[one['name']]}:{one['mountPath']}:{'ro' if one.get('readOnly') else 'rw'}" for one in container["volumeMounts"]]
+    return ["--user", f"{user['runAsUser']}:{user['runAsGroup']}", "--read-only", "--read-only-tmpfs=false", "--cap-drop", "all",
+            "--security-opt", "no-new-privileges", "--network", "pods", "--ip", address, "--no-hosts", f"--volume={scratch}/hosts:/etc/hosts:ro",
+            *(f"--volume={mount}" for mount in mounts), *(f"--env={name}={value}" for name, value in env.items()),
+            "--entrypoint", json.dumps(container["command"]), "ringfort"]
 
 
 def render(*words, code=0):
@@ -264,23 +157,21 @@ def project(folder, files, mode, group):
     return folder
 
 
-def run_backup_job(image, network, scratch, token):
+def run_backup_job(podman, scratch, token):
     """Runs the containers of the CronJob's pod in their order, with a volume and a key. Returns what they print."""
     pod = backup_pod("--set", "backup.claim=saved,backup.keySecret=key")["spec"]
     group, modes = pod["securityContext"]["fsGroup"], {one["name"]: one.get("secret", {}).get("defaultMode") for one in pod["volumes"]}
     volumes = {"ca": project(scratch / "ca", {"ca.crt": (scratch / "helm/secret/ca.crt").read_text()}, modes["ca"], group),
                "key": project(scratch / "key", {"key": os.urandom(32).hex()}, modes["key"], group), "repository": scratch / "saved"}
     run("install", "-d", "-g", group, "-m", "2775", volumes["repository"], volumes["repository"] / "lost+found")
+    said = ""
     for container in pod["initContainers"] + pod["containers"]:
         env = {one["name"]: one.get("value", token) for one in container.get("env", [])}
-        mounts = [(volumes[one["name"]], one["mountPath"], one.get("readOnly", False)) for one in container["volumeMounts"]]
-        mounts.append((scratch / "hosts", "/etc/hosts", True))
-        with contextlib.closing(Container(image, network, container["command"], env, mounts, scratch / "backup.log")) as job:
-            assert job.process.wait(300) == 0, job.log.read_text()
-    return job.log.read_text()
+        said += podman("run", "--rm", *options_of(pod, container, "10.0.0.9", env, volumes, scratch))
+    return said
 
 
-def test_pods(image, installed, stack, scratch):
+def test_pods(podman, installed, scratch):
     """With the manual's Secret the pods pass their probes and have their zones as racks. The CronJob backs them up.
     They listen on IPv6, too, and one comes back with another address and zone."""
     (make_secret,) = [text for text in blocks("docs/install.md", "sh") if "secret" in text]
@@ -290,14 +181,14 @@ def test_pods(image, installed, stack, scratch):
     stateful = found["StatefulSet", "ringfort"]["spec"]
     pod = stateful["template"]["spec"]
     (container,), group = pod["containers"], pod["securityContext"]["fsGroup"]
-    assert f"{pod['securityContext']['runAsUser']}:{group}" == image.config["User"]
+    assert f"{pod['securityContext']['runAsUser']}:{group}" == json.loads(podman("inspect", "ringfort"))[0]["Config"]["User"]
     config, secret = pod["volumes"][0]["configMap"], pod["volumes"][1]["secret"]
     data = found["ConfigMap", config["name"]]["data"]
     keys = {path.name: path.read_text() for path in (scratch / "helm/secret").iterdir()}
     volumes = {"config": project(scratch / "config", {item["path"]: data[item["key"]] for item in config["items"]}, 0o644, group),
                "secret": project(scratch / "secret", keys, secret["defaultMode"], group)}
     hosts = [f"ringfort-{number}.{stateful['serviceName']}.db.svc" for number in range(stateful["replicas"])]
-    network = stack.enter_context(Network(4))
+    podman("network", "create", "--internal", "--disable-dns", "--subnet", "10.0.0.0/24", "--gateway", "10.0.0.254", "pods")
 
     def start(number, place):
         fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{place}"}
@@ -305,9 +196,7 @@ def test_pods(image, installed, stack, scratch):
         for claim in ("data", "audit"):
             volumes[claim] = scratch / f"{claim}-{number}"
             run("install", "-d", "-g", group, "-m", "2775", volumes[claim], volumes[claim] / "lost+found")
-        mounts = [(volumes[one["name"]], one["mountPath"], one.get("readOnly", False)) for one in container["volumeMounts"]]
-        mounts.append((scratch / "hosts", "/etc/hosts", True))
-        return stack.enter_context(contextlib.closing(Container(image, network.hosts[place], container["command"], env, mounts, scratch / f"{number}.log")))
+        return podman.start(f"ringfort-{number}", *options_of(pod, container, f"10.0.0.{place + 1}", env, volumes, scratch))
 
     def passes_probes(number):
         ports = {one["name"]: one["containerPort"] for one in container["ports"]}
@@ -333,12 +222,12 @@ def test_pods(image, installed, stack, scratch):
     pods[1].run(*client, "role", "set", "backup", "*", "--allow", "backup")
     saver = json.loads(pods[1].run(*client, "token", "create", "saver", "--role", "backup", "-o", "json"))["token"]
     until(lambda: all("saver" in pod.run("ringfort", "token", "ls") for pod in pods), "all nodes know the token")
-    said = run_backup_job(image, network.hosts[3], scratch, saver)
+    said = run_backup_job(podman, scratch, saver)
     assert "is finished: 1 item" in said and "1 backup stays" in said, said
-    pods[2].stop()
+    pods[2].remove()
     hosts_file(scratch, [f"{hosts[0]} ringfort.db.svc", hosts[1], "gone", hosts[2]])
     pods[2] = start(2, 3)
     until(lambda: passes_probes(2), "the pod is ready again")
-    assert "keeps the rack zone-2" in pods[2].log.read_text()
+    assert "keeps the rack zone-2" in pods[2].log()
     until(lambda: pods[1].passes(*client, "put", "other", "x", "--w", "3"), "the others reach it")
     assert pods[2].run("ringfort", "get", "greeting", "--strong") == "hello\n"

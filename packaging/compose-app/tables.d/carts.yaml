@@ -1,0 +1,3 @@
+version: 1
+table: carts
+ttl: 30d
