@@ -11,7 +11,8 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  healthcheck: {interval: 500ms, retries: 60} # `up --wait` returns after the first check that passes
+  healthcheck: {interval: 1s, retries: 30} # `up --wait` returns after the first check that passes
+  dns_opt: ["timeout:1", "attempts:1"] # the name of a node that has not started yet goes to the host's DNS, which may be silent
 
 x-all: &all
   RINGFORT_GOSSIP_INTERVAL: 200ms # a new cluster forms after two intervals

@@ -7,7 +7,7 @@ services:
     pull_policy: never
     command: dev
     volumes: ["client:/client", "./tables.d:/tables.d:ro"]
-    healthcheck: {interval: 500ms, retries: 60}
+    healthcheck: {interval: 1s, retries: 30}
 
   # Replace this with your application. It may run as any user, and sees only the CA certificate and the token.
   app:
