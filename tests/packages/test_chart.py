@@ -15,8 +15,8 @@ BACKUP = ["--set", "backup.enabled=true,backup.tokenSecret=saver"]
 
 
 def hosts_file(folder, names):
-    """Stands in for the DNS of Kubernetes. The names get the addresses 10.0.0.1 and following."""
-    (folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.0.0.{number} {name}\n" for number, name in enumerate(names, 1)))
+    """Stands in for the DNS of Kubernetes. The names get the addresses 10.1.0.1 and following."""
+    (folder / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"10.1.0.{number} {name}\n" for number, name in enumerate(names, 1)))
 
 
 def options_of(pod, container, address, env, volumes, scratch):
@@ -167,7 +167,7 @@ def run_backup_job(podman, scratch, token):
     said = ""
     for container in pod["initContainers"] + pod["containers"]:
         env = {one["name"]: one.get("value", token) for one in container.get("env", [])}
-        said += podman("run", "--rm", *options_of(pod, container, "10.0.0.9", env, volumes, scratch))
+        said += podman("run", "--rm", *options_of(pod, container, "10.1.0.9", env, volumes, scratch))
     return said
 
 
@@ -188,7 +188,7 @@ def test_pods(podman, installed, scratch):
     volumes = {"config": project(scratch / "config", {item["path"]: data[item["key"]] for item in config["items"]}, 0o644, group),
                "secret": project(scratch / "secret", keys, secret["defaultMode"], group)}
     hosts = [f"ringfort-{number}.{stateful['serviceName']}.db.svc" for number in range(stateful["replicas"])]
-    podman("network", "create", "--internal", "--disable-dns", "--subnet", "10.0.0.0/24", "--gateway", "10.0.0.254", "pods")
+    podman("network", "create", "--internal", "--disable-dns", "--subnet", "10.1.0.0/24", "--gateway", "10.1.0.254", "pods")
 
     def start(number, place):
         fields = {"metadata.name": f"ringfort-{number}", "metadata.labels['topology.kubernetes.io/zone']": f"zone-{place}"}
@@ -196,7 +196,7 @@ def test_pods(podman, installed, scratch):
         for claim in ("data", "audit"):
             volumes[claim] = scratch / f"{claim}-{number}"
             run("install", "-d", "-g", group, "-m", "2775", volumes[claim], volumes[claim] / "lost+found")
-        return podman.start(f"ringfort-{number}", *options_of(pod, container, f"10.0.0.{place + 1}", env, volumes, scratch))
+        return podman.start(f"ringfort-{number}", *options_of(pod, container, f"10.1.0.{place + 1}", env, volumes, scratch))
 
     def passes_probes(number):
         ports = {one["name"]: one["containerPort"] for one in container["ports"]}

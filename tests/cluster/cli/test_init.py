@@ -197,7 +197,8 @@ def test_an_interrupted_init_can_be_repeated(run, tmp_path):
     with preloaded(tmp_path, STOP_AT_RENAME):
         for at in itertools.count(1):
             site = tmp_path / f"site{at}"
-            first = subprocess.run([BIN / "ringfort", "init", "prod", "n1=a", "--dir", site], env={**os.environ, "STOP_AT": str(at)}, capture_output=True, check=False)
+            first = subprocess.run([BIN / "ringfort", "init", "prod", "n1=a", "--dir", site], env={**os.environ, "STOP_AT": str(at)},
+                                   capture_output=True, check=False)
             if first.returncode == 0:
                 break
             assert not (site / "profile.yaml").exists()

@@ -35,7 +35,8 @@ def test_a_mistaken_value_is_named(check, name, value, cause):
 
 
 @pytest.mark.parametrize(("name", "advice"), [("RINGFORT_AUDIT_WRITES", "did you mean RINGFORT_AUDIT_WRITE?"), ("RINGFRT_RACK", "did you mean RINGFORT_RACK?"),
-                                              ("ringfort_rack", ""), ("\ufeffRINGFORT_RACK", ""), ("RINGFORT_PORT", ""), ("RINGFORT_STORAGE_BLOCK_CACHE", "ringfort.yaml")])
+                                              ("ringfort_rack", ""), ("\ufeffRINGFORT_RACK", ""), ("RINGFORT_PORT", ""),
+                                              ("RINGFORT_STORAGE_BLOCK_CACHE", "ringfort.yaml")])
 def test_a_mistaken_name_is_named_without_its_value(check, name, advice):
     said = check(2, **{name: "s3cret"})
     assert "unknown environment variable" in said and name.lstrip("\ufeff") in said and advice in said and "s3cret" not in said
@@ -60,7 +61,7 @@ def test_variables_override_the_file_also_in_a_reload(monkeypatch):
     """A variable that the file itself uses has only the effect that the file gives it."""
     with Cluster(1, start=False) as cluster:
         (node,) = cluster.nodes
-        node.configure({"limits.drain_delay": "1ms", "limits.max_connections": '"${RINGFORT_THREADS}0"', "plugins.dir": cluster.programs.parent / "lib/ringfort/plugins"})
+        node.configure({"limits.drain_delay": "1ms", "limits.max_connections": '"${RINGFORT_THREADS}0"'})
         for name in [name for name in os.environ if name.startswith("RINGFORT_")]:
             monkeypatch.delenv(name)
         for name, value in {"CONTAINER": "1", "RACK": "zone-b", "DRAIN_DELAY": "2ms", "THREADS": "7", "CLIENT_ADDRESS": "db.example:443"}.items():
