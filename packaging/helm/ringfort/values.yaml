@@ -35,7 +35,7 @@ storage:
   className: ""
 
 # Each pod gets a second volume, with the file /var/log/ringfort/audit.log (docs/access.md). Nothing rotates it: rename it, and ship it from there.
-# In an installed chart, a change of `enabled` takes the steps for growing the volumes (docs/install.md).
+# In an installed chart, a change of `enabled` takes further steps (docs/install.md).
 audit:
   enabled: false
   # The tables whose reads and writes get lines, such as [cards, "user_*"].
