@@ -445,10 +445,11 @@ static bool has_enough_threads(uint32_t n_shards)
     char     why[300];
     uint32_t needed = rf_background_pool_size(n_shards) + 2 * n_shards + SPARE_THREADS;
     uint32_t room = rf_parallel_room(needed);
-    snprintf(why, sizeof(why),
-             "the node needs %u threads, and can start only %u: raise the limit of processes "
-             "(--pids-limit, TasksMax or ulimit -u) or of memory, or lower node.threads",
-             needed, room);
+    snprintf(
+        why, sizeof(why),
+        "a thread cannot be started. The node needs %u threads, and can start only %u: raise the limit of processes "
+        "(--pids-limit, TasksMax or ulimit -u) or of memory, or lower node.threads",
+        needed, room);
     return room == needed || fail_start(why);
 }
 

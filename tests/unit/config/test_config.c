@@ -372,7 +372,7 @@ static enum rf_rc listen_on(const char *client, const char *peer)
     again();
     snprintf(text, sizeof(text),
              "version: 1\nnode: {name: n1, data_dir: /d}\n"
-             "cluster: {name: c, seeds: [\"127.0.0.1:1\"]}\n"
+             "cluster: {name: c, seeds: [\"127.0.0.1:9\"]}\n"
              "listen: {client: \"%s\", peer: \"%s\"}\n"
              "tls: {ca: ca.crt, cert: a.crt, key: a.key}\nauth: none\n",
              client, peer);
@@ -407,6 +407,8 @@ static void told_addresses(void **state)
     assert_problem("listen.peer: the other nodes cannot dial that");
     assert_int_equal(RF_CONFIG_INVALID, listen_on("127.0.0.1:2", "fd00::1:7444"));
     assert_problem("IPv6 needs brackets");
+    assert_int_equal(RF_CONFIG_INVALID, listen_on("127.0.0.1:9", "127.0.0.1:1"));
+    assert_problem("cluster.seeds: 127.0.0.1:9 is this node's address for clients");
 }
 
 /* ---- Tokens ------------------------------------------------------------------------------- */
