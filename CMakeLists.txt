@@ -1,7 +1,7 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 3.31...4.4)
 project(ringfort VERSION 0.5.0 LANGUAGES C)
 
-set(CMAKE_C_STANDARD 17)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -21,10 +21,11 @@ option(RF_COVERAGE "Coverage counters" OFF)
 option(RF_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(RF_SLOW_ASSERTS "Assertions that cost more than what they guard" OFF)
 
-# docs/install.md names these lowest versions, too.
-if((CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 11) OR
-   (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 14))
-    message(FATAL_ERROR "Ringfort needs gcc 11 or clang 14, and this compiler is ${CMAKE_C_COMPILER_VERSION}")
+# The project is developed with GCC 16 and CMake 4.4. The lowest versions are those of Debian 13, so that its own tools can build the packages.
+# docs/install.md names them, too.
+if((CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 14) OR
+   (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 19))
+    message(FATAL_ERROR "Ringfort needs gcc 14 or clang 19 for C23, and this compiler is ${CMAKE_C_COMPILER_VERSION}")
 endif()
 include(CheckCSourceCompiles)
 check_c_source_compiles("#include <features.h>

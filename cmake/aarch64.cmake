@@ -2,7 +2,8 @@
 get_filename_component(place ${CMAKE_CURRENT_LIST_DIR}/../build/aarch64 ABSOLUTE)
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
-set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
+set(CMAKE_C_COMPILER clang-22) # Debian 12's cross-compiling GCC lacks C23
+set(CMAKE_C_COMPILER_TARGET aarch64-linux-gnu)
 set(CMAKE_SYSROOT ${place}/sysroot)
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 set(CMAKE_CROSSCOMPILING_EMULATOR ${place}/bin/emulate)

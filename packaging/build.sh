@@ -17,7 +17,11 @@ make_tree() {
     "$tree/bin/ringfort" completion bash | install -D -m 644 /dev/stdin "$share/bash-completion/completions/ringfort"
     "$tree/bin/ringfort" completion zsh | install -D -m 644 /dev/stdin "$share/zsh/vendor-completions/_ringfort"
     "$tree/bin/ringfort" completion fish | install -D -m 644 /dev/stdin "$share/fish/vendor_completions.d/ringfort.fish"
-    if command -v dh >/dev/null; then tools/docs/build.py "$share/doc/ringfort/html"; fi # its tools are Debian's, too
+    if [ -e /usr/share/javascript/lunr ]; then
+        build/sphinx/bin/python tools/docs/build.py "$share/doc/ringfort/html"
+    else
+        echo "no HTML manual: this system lacks Debian's libjs-lunr" >&3
+    fi
     chmod -R go-w "$tree" # a node refuses plugins that others may write
 }
 
@@ -47,7 +51,7 @@ make_clients() {
     cp -r clients/python clients/js "$work"
     cp LICENSE "$work/python"
     cp LICENSE "$work/js"
-    /usr/bin/python3 -m build --wheel --no-isolation --outdir "$out" "$work/python"
+    python3 -m build --wheel --no-isolation --outdir "$out" "$work/python"
     (cd "$work/js" && npm pack --no-update-notifier --pack-destination "$out")
 }
 
@@ -58,7 +62,7 @@ exec 3>&1 >"$root/build/packaging.log" 2>&1
 trap '[ $? = 0 ] || tail -n 40 "$root/build/packaging.log" >&3' EXIT
 make_tree
 make_tarball
-if command -v dh >/dev/null; then make_debs; else echo "no Debian packages and no HTML manual: this system has no debhelper" >&3; fi
+if command -v dh >/dev/null; then make_debs; else echo "no Debian packages: this system has no debhelper" >&3; fi
 make_clients
 (cd "$out" && sha256sum -- * >"$work/SHA256SUMS" && mv "$work/SHA256SUMS" .)
 printf '%s\n' build/packages/* >&3

@@ -3,4 +3,4 @@
 # Usage: tools/bench_faults.sh BIN [OPTIONS]; --help lists them
 set -euo pipefail
 root=$(dirname "$(readlink -f "$0")")/..
-RINGFORT_BIN=$(readlink -f "$1") PYTHONPATH=$root/tests exec /usr/bin/python3 "$root/tests/fault/bench_faults.py" "${@:2}"
+RINGFORT_BIN=$(readlink -f "$1") PYTHONPATH=$root/tests exec python3 "$root/tests/fault/bench_faults.py" "${@:2}"

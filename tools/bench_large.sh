@@ -3,4 +3,4 @@
 # Usage: tools/bench_large.sh BIN [OPTIONS]; --help lists the options.
 set -euo pipefail
 bench=$(dirname "$(readlink -f "$0")")/../bench
-PYTHONPATH=$bench/growth exec /usr/bin/python3 "$bench/large/large.py" "$@"
+PYTHONPATH=$bench/growth exec python3 "$bench/large/large.py" "$@"

@@ -4,4 +4,4 @@
 set -euo pipefail
 [ $# -eq 1 ] || { echo "usage: ./dev bench regions" >&2; exit 64; }
 cd "$(dirname "$(readlink -f "$0")")/.."
-RINGFORT_BIN=$1 PYTHONPATH=tests exec /usr/bin/python3 tests/fault/bench_regions.py
+RINGFORT_BIN=$1 PYTHONPATH=tests exec python3 tests/fault/bench_regions.py

@@ -29,7 +29,7 @@ if [ -z "$only" ]; then
     beside=(--redis "$redis" "redis.address=127.0.0.1:$((port + 10))" "redis.ca=$RINGFORT_CA")
 fi
 
-/usr/bin/python3 "$sources/measure.py" --classpath "$built/classes:$(cat "$built/classpath")" --seconds "$seconds" --json "$keep" \
+python3 "$sources/measure.py" --classpath "$built/classes:$(cat "$built/classpath")" --seconds "$seconds" --json "$keep" \
     --ringfort "$(cat "$RINGFORT_DEV_DIR"/n*/pid | paste -sd,)" \
     "ringfort.urls=https://127.0.0.1:$port,https://127.0.0.1:$((port + 2)),https://127.0.0.1:$((port + 4))" \
     "${beside[@]}"

@@ -4,7 +4,7 @@
 set -uo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.." || exit 1
 exec tools/side_by_side.sh <<END
-/usr/bin/python3 tools/testing/main.py tiers
+python3 tools/testing/main.py tiers
 tools/check_names.py
 tools/check_settings.py
 tools/check_layers.py

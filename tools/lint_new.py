@@ -17,13 +17,13 @@ from typing import NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint/exempt.txt"
 RUFF = "build/ruff/bin/ruff"
-TIDY = ["clang-tidy", "--quiet", "-p", "build/quick", "--extra-arg=-w"]  # the builds report the compiler's warnings
+TIDY = ["clang-tidy-22", "--quiet", "-p", "build/quick", "--extra-arg=-w"]  # the builds report the compiler's warnings
 TIDY += ["--checks=-clang-analyzer-*"] if os.environ.get("RF_ANALYZER") == "off" else []
 INCLUDE_PATH = [pathlib.Path(folder) for folder in ("src", "include", "tests/unit", "tests/fuzz")]
-ESLINT = ["eslint", "--no-eslintrc", "--config", "tools/lint/eslintrc.json", "--format", "unix"]
-MYPY = ["mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache"]
-TSC = ["tsc", "--noEmit", "--strict", "--allowJs", "--checkJs", "--pretty", "false", "--target", "es2022", "--moduleResolution", "node"]
-DEBIAN_MODULES = "/usr/share/nodejs"  # a Node.js from elsewhere does not look there by itself
+ESLINT = ["build/eslint/node_modules/.bin/eslint", "--config", "tools/lint/eslint.config.js"]
+MYPY = ["build/ruff/bin/mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache"]
+TSC = ["build/eslint/node_modules/.bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs", "--pretty", "false", "--target", "esnext",
+       "--module", "preserve", "--typeRoots", "build/eslint/node_modules/@types", "--types", "node"]
 
 
 class Run(NamedTuple):
@@ -60,12 +60,8 @@ def findings(run: Run, exempt: set[str]) -> str:
     """What the tool objects to; nothing if the files are fine."""
     tool = run.command[0]
     if shutil.which(tool) is None:
-        if tool == RUFF and not os.environ.get("CI"):  # it comes from PyPI, which a machine with a Debian mirror may not reach
-            print(f"WARNING: ruff is not installed, so it has not checked {len(run.files)} files")
-            return ""
-        return f"{tool} is not installed: run ./dev deps clang rust linters ruff"
-    done = subprocess.run(run.command + run.files, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
-                          env={**os.environ, "NODE_PATH": DEBIAN_MODULES})
+        return f"{tool} is not installed: run ./dev deps linters ruff eslint"
+    done = subprocess.run(run.command + run.files, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode == 0:
         return ""
     if run.command == TSC and done.stdout:  # it also reports the files that these import; further lines of a finding are indented

@@ -30,12 +30,12 @@ if [ "$1" = timing ]; then
     mapfile -t programs < <(grep -rl 'cmocka_unit_test(timing_' tests/unit | sed 's,.*/,,; s/\.c$//')
     ./dev build quick programs "${programs[@]}"
     for program in "${programs[@]}"; do RF_TEST='timing_*' "build/quick/bin/$program" || rc=1; done
-    for folder in cluster fault; do /usr/bin/python3 -m pytest -q -s -m timing "tests/$folder" || rc=1; done
+    for folder in cluster fault; do python3 -m pytest -q -s -m timing "tests/$folder" || rc=1; done
     exit $rc
 fi
-if [ "$1" = clients ]; then exec /usr/bin/python3 tests/fault/soak_clients.py; fi
-if [ "$1" = fleet ]; then exec /usr/bin/python3 tests/fault/soak_fleet.py "${@:2}"; fi
-if [ "$1" = releases ]; then exec /usr/bin/python3 tests/fault/soak_releases.py "${@:2}"; fi
-if [ "$1" = sim ]; then exec /usr/bin/python3 tools/soak_sim.py "${2:-1000}" "${@:3}"; fi
-if [ -n "${script:-}" ]; then exec /usr/bin/python3 "tests/fault/$script" "${2:-$default}" "${@:3}"; fi
-exec /usr/bin/python3 tests/fault/soak.py "$1" "${2:-1000}"
+if [ "$1" = clients ]; then exec python3 tests/fault/soak_clients.py; fi
+if [ "$1" = fleet ]; then exec python3 tests/fault/soak_fleet.py "${@:2}"; fi
+if [ "$1" = releases ]; then exec python3 tests/fault/soak_releases.py "${@:2}"; fi
+if [ "$1" = sim ]; then exec python3 tools/soak_sim.py "${2:-1000}" "${@:3}"; fi
+if [ -n "${script:-}" ]; then exec python3 "tests/fault/$script" "${2:-$default}" "${@:3}"; fi
+exec python3 tests/fault/soak.py "$1" "${2:-1000}"

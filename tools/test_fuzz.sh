@@ -11,7 +11,7 @@ cd "$(dirname "$(readlink -f "$0")")/.."
 name=${1:-all} seconds=${2:-}
 if [ "$name" = peers ]; then
     ./dev build dev programs || exit 1
-    RINGFORT_BIN=$PWD/build/dev/bin RF_FUZZ_SECONDS=${seconds:-60} exec /usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/cluster/security/test_hostile_peers.py -k lying
+    RINGFORT_BIN=$PWD/build/dev/bin RF_FUZZ_SECONDS=${seconds:-60} exec python3 -m pytest -q -s -p no:cacheprovider tests/cluster/security/test_hostile_peers.py -k lying
 fi
 export ASAN_OPTIONS=detect_leaks=1 UBSAN_OPTIONS=print_stacktrace=1
 failed=0

@@ -278,12 +278,9 @@ func orZero[T any](options *T) T {
 	return *options
 }
 
-// randomBytes does not use math/rand, which before Go 1.20 gives all processes the same numbers.
 func randomBytes(n int) []byte {
 	bytes := make([]byte, n)
-	if _, err := rand.Read(bytes); err != nil {
-		panic(err)
-	}
+	rand.Read(bytes) // never fails
 	return bytes
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 )
 
 // Sentinel errors, for use with errors.Is.
@@ -52,12 +53,13 @@ var (
 
 // Error returns the message, with access tokens masked and terminal control characters escaped.
 func (e *Error) Error() string {
-	text := fmt.Sprintf("ringfort: %s (%s)", e.Detail, either(e.Code, fmt.Sprint(e.Status)))
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("ringfort: %s (%s)", e.Detail, either(e.Code, fmt.Sprint(e.Status))))
 	for _, field := range e.Fields {
-		text += fmt.Sprintf("; %s: %s", field.Pointer, field.Detail)
+		text.WriteString(fmt.Sprintf("; %s: %s", field.Pointer, field.Detail))
 	}
 	escape := func(found string) string { return fmt.Sprintf(`\u%04x`, []rune(found)[0]) }
-	return controls.ReplaceAllStringFunc(tokens.ReplaceAllString(text, "rft_***"), escape)
+	return controls.ReplaceAllStringFunc(tokens.ReplaceAllString(text.String(), "rft_***"), escape)
 }
 
 // Unwrap returns the reason why no node responded, such as the context's error.

@@ -87,7 +87,9 @@ type IncrOptions struct {
 }
 
 // Bound returns a pointer to n, for IncrOptions.Min and Max.
-func Bound(n int64) *int64 { return &n }
+//
+//go:fix inline
+func Bound(n int64) *int64 { return new(n) }
 
 // Incr adds to a number atomically, as Patch does, and returns the result. A missing number counts as 0.
 func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOptions) (int64, error) {

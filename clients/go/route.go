@@ -168,7 +168,7 @@ func (c *Client) sendToKey(ctx context.Context, key string, r request) (*respons
 	if err != nil || len(replicas) == 0 {
 		return answer, err
 	}
-	for _, name := range strings.Split(answer.header.Get("Ringfort-Replicas"), ",") {
+	for name := range strings.SplitSeq(answer.header.Get("Ringfort-Replicas"), ",") {
 		if name != "" && !names[name] { // the replicas of the key have changed
 			c.mu.Lock()
 			if soon := time.Now().Add(time.Second); soon.Before(c.ringDue[c.table]) {

@@ -3,6 +3,7 @@ package ringfort
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 )
@@ -24,9 +25,7 @@ func (c *Client) changeTable(ctx context.Context, name string, r request, otherw
 // If the table already exists, it stays unchanged, and created is false.
 func (c *Client) CreateTable(ctx context.Context, name string, settings map[string]any) (created bool, err error) {
 	definition := map[string]any{"version": 1, "table": name}
-	for setting, value := range settings {
-		definition[setting] = value
-	}
+	maps.Copy(definition, settings)
 	body, err := json.Marshal(definition) // JSON is YAML
 	if err != nil {
 		return false, err

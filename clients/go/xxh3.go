@@ -77,7 +77,7 @@ func xxh3(data []byte, seed uint64) uint64 {
 		}
 		return avalanche(h)
 	}
-	for i := 0; i < 8; i++ {
+	for i := range 8 {
 		h += mix(data, 16*i, 16*i, seed)
 	}
 	h = avalanche(h)

@@ -233,9 +233,8 @@ export class Client {
     this.urls = urlList(urls);
     this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
     this.#traceparent = typeof traceparent === "function" ? traceparent : () => traceparent;
-    // Without autoSelectFamily, Node 18 tries only the first address of a name. With it, Node gives an address up after 250 ms, too soon for a far region.
-    const allAddresses = { autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 500 };
-    this.#agent = new Agent({ ...allAddresses, keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
+    // By default, Node may give up an address of a name too soon for a far region.
+    this.#agent = new Agent({ autoSelectFamilyAttemptTimeout: 500, keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
     Object.assign(this, { table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
       idempotencyKeys: flagOf(idempotencyKeys), stamps: flagOf(stamps), hedging: flagOf(hedging), closed: false, rings: new Map(), ringDue: new Map() });
   }

@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(my-plugin C)
 find_package(Ringfort REQUIRED HINTS "@prefix@")
 ringfort_plugin(my-plugin my_plugin.c)

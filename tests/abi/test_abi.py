@@ -9,9 +9,10 @@ import pytest
 from harness.cluster import BIN, ROOT
 
 STRICT = ["-Wall", "-Wextra", "-Werror", "-Wconversion", "-Wshadow", f"-I{ROOT}/include"]
-COMPILERS = {"gcc C11": ["gcc", "-std=c11", "-pedantic"], "clang C11": ["clang", "-std=c11", "-pedantic"],
-             "clang C17": ["clang", "-std=c17"], "clang C++17": ["clang++", "-x", "c++", "-std=c++17"],
-             "g++ C++17": ["g++", "-x", "c++", "-std=c++17", "-Wno-shadow"]}
+COMPILERS = {"gcc C11": ["gcc", "-std=c11", "-pedantic"], "clang C11": ["clang-22", "-std=c11", "-pedantic"],
+             "gcc C23": ["gcc", "-std=c23", "-pedantic"], "clang C23": ["clang-22", "-std=c23"],
+             "clang C++17": ["clang++-22", "-x", "c++", "-std=c++17"],
+             "g++ C++17": ["g++", "-x", "c++", "-std=c++17", "-Wno-shadow"], "g++ C++23": ["g++", "-x", "c++", "-std=c++23", "-Wno-shadow"]}
 EACH_COMPILER = [name if name.startswith("gcc") else pytest.param(name, marks=pytest.mark.needs("clang", "c++")) for name in COMPILERS]
 
 
@@ -169,7 +170,7 @@ def test_a_kept_plugin_of_a_later_abi(tmp_path):
     assert code == 2 and "was built for ABI 2.99, this server has 2." in text, text
 
 
-@pytest.mark.parametrize("compiler", ["gcc", pytest.param("clang", marks=pytest.mark.needs("clang"))])
+@pytest.mark.parametrize("compiler", ["gcc", pytest.param("clang-22", marks=pytest.mark.needs("clang"))])
 def test_names_that_compilers_add(compiler, tmp_path):
     """C4: a plugin is loaded though its compiler has replaced the functions that it calls by others."""
     source, plugin = tmp_path / "first.c", tmp_path / "conflict-first.so"
@@ -193,7 +194,7 @@ def test_names_that_compilers_add(compiler, tmp_path):
         RF_CONFLICT_PLUGIN("conflict-first", "1.0.0", .merge = merge);""")
     subprocess.run([compiler, "-O2", f"-I{ROOT}/include", "-fPIC", "-shared", "-fvisibility=hidden", source, "-o", plugin], check=True)
     plugin.chmod(0o644)
-    assert {"gcc": "stpcpy", "clang": "bcmp"}[compiler] in symbols(plugin, "--undefined-only")
+    assert {"gcc": "stpcpy", "clang-22": "bcmp"}[compiler] in symbols(plugin, "--undefined-only")
     code, text = check(plugin)
     assert code != 2, text
 

@@ -2,6 +2,7 @@
 import contextlib
 import http.server
 import json
+import os
 import re
 import shutil
 import socket
@@ -114,7 +115,7 @@ def install(client, folder, **environment):
     """Runs the command in a client's README, in a folder with a copy of the client."""
     shutil.copytree(ROOT / "clients" / client, folder / "clients" / client)
     command = re.search(r"```sh\n(.*?)```", (ROOT / "clients" / client / "README.md").read_text(), re.S)[1]
-    done = subprocess.run(["sh", "-ec", command], cwd=folder, env={"PATH": "/usr/bin:/bin", "HOME": folder, **environment},
+    done = subprocess.run(["sh", "-ec", command], cwd=folder, env={"PATH": os.environ["PATH"], "HOME": folder, **environment},
                           text=True, capture_output=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
 

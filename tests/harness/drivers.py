@@ -11,8 +11,8 @@ from harness.clients import options
 from harness.cluster import ROOT, until
 
 CLIENTS = ["python", "js", "go"]
-GO = "/usr/lib/go/bin/go"  # Debian's, which is the oldest that the client supports
-GO_ENVIRONMENT = {"PATH": "/usr/bin:/bin", "GOCACHE": str(ROOT / "build/go/cache"), "GOPATH": str(ROOT / "build/go/path"), "GOPROXY": "off",
+GO = "go"
+GO_ENVIRONMENT = {"PATH": os.environ["PATH"], "GOCACHE": str(ROOT / "build/go/cache"), "GOPATH": str(ROOT / "build/go/path"), "GOPROXY": "off",
                   "GOFLAGS": "-buildvcs=false", "CGO_ENABLED": "0"}
 
 

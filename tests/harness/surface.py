@@ -3,7 +3,7 @@ settings, metrics and the clients' functions. test_surface.py demands that today
 
 To record a new release, delete the old recording, add its function to surface_calls.py, build its commit with the preset `release`, and run
 
-    PYTHONPATH=tests /usr/bin/python3 -m harness.surface COMMIT SOURCE_TREE
+    PYTHONPATH=tests python3 -m harness.surface COMMIT SOURCE_TREE
 """
 import json
 import pathlib

@@ -7,6 +7,7 @@ import zipfile
 import pytest
 import yaml
 from harness.manual import dead_links
+from harness.python_packages import INSTALLED
 from harness.roots import PACKAGES, ROOT, blocks, package, run
 
 
@@ -125,7 +126,8 @@ def test_tarball(base, scratch):
 
 
 def test_wheel(tmp_path):
-    run("/usr/bin/python3", "-m", "venv", "--system-site-packages", tmp_path)
+    run("python3", "-m", "venv", tmp_path)
+    (next(tmp_path.glob("lib/*/site-packages")) / "tests.pth").write_text(INSTALLED)
     run(tmp_path / "bin/pip", "install", "--no-index", package("*.whl"))
     assert run(tmp_path / "bin/python", "-c", "import ringfort; print(ringfort.Client and ringfort.__file__)", cwd="/").startswith(str(tmp_path))
     sources = {f"ringfort/{path.name}" for path in (ROOT / "clients/python/ringfort").iterdir() if path.is_file()}

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Makes the kept data of a release: make.py RELEASE BIN, where BIN is the folder with the programs of that release.
 
 Three nodes get rows, snapshots, hints and more rows, and are killed. RELEASE.tar.gz then has their data directories, their

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Makes plugins/abi1.tar.gz: make_abi1.py BIN, where BIN is the folder with the programs of release 0.4.0.
 
 Three nodes store two tables whose placement plugins are built for ABI 1.0, and are killed. The map names the plugin of the table `skipping`

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Makes backups/NAME.tar.gz with the programs in the folder BIN: tests/stored/make_backup.py NAME BIN"""
 import json
 import pathlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Builds the manual as a static site with Sphinx, and fails on a broken link. Usage: build.py OUTPUT_DIRECTORY
 
 The site has docs/README.md and the pages that can be reached from it. The lists in docs/README.md become its navigation."""

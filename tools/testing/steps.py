@@ -11,7 +11,7 @@ WORKERS = int(os.environ.get("RF_TEST_WORKERS", min(3 * CORES, 12)))
 TSAN_WORKERS = min(WORKERS, 2 * CORES)
 # Without protection keys, every test runs policies in helper processes, so the step `helpers` would only repeat a part of `cluster`.
 HAS_PROTECTION_KEYS = ctypes.CDLL(None).pkey_alloc(0, 0) > 0
-PYTEST = "/usr/bin/python3 -m pytest -q -rsfE --durations=10"
+PYTEST = "python3 -m pytest -q -rsfE --durations=10"
 
 # Markers, in the syntax of `pytest -m`.
 IN_FULL = "not large and not timing and not s3"
@@ -76,8 +76,8 @@ def soak(name: str, arguments: str, tools: tuple[str, ...] = ()) -> Step:
     return Step(name, f"tools/soak.sh {arguments}", ("release",), tools)
 
 
-LINTERS = ("clang", "rust", "go", "linters", "ruff")
-CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "pip", "schemathesis", "moto", "openapi-python-client",
+LINTERS = ("clang", "rust", "go", "linters", "ruff", "eslint")
+CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript", "jq", "sphinx")
 IMAGE, CHART, ELSEWHERE = (f"tests/packages/test_{name}.py" for name in ("image", "chart", "elsewhere"))
 FAULTY_PLUGINS = "bad_plugins quarantine"
@@ -117,7 +117,7 @@ ADDED_BY_RELEASE = {
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
     "tsan": in_parts(4, "tsan", ("cluster",), WITHOUT_TOOLS, "tsan", TSAN_LEAVES_OUT, (), TSAN_WORKERS),
     "packages": [installed("debs", "".join(f"--ignore {file} " for file in (IMAGE, CHART, ELSEWHERE, KUBERNETES, AARCH64)) + "tests/packages",
-                           ("pip", "npm")),
+                           ("npm",)),
                  installed("containers", f"{IMAGE} {CHART}", ("podman", "helm", "docker-compose")),
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],

@@ -151,7 +151,7 @@ class AsyncPool(BasePool[_Connection]):
         try:
             waits = self._connect_waits(url, timeout)
             while not task.done():
-                await asyncio.wait([task], timeout=next(waits))  # wait_for can swallow a cancellation before Python 3.12
+                await asyncio.wait([task], timeout=next(waits))
             connection: _Connection = task.result()[1]
             self._opened[url] += 1
             return connection

@@ -1,6 +1,6 @@
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 3.25...4.4)
 project(my-plugin CXX)
-set(CMAKE_CXX_STANDARD 17)
+set(CMAKE_CXX_STANDARD 23)
 find_package(Ringfort REQUIRED HINTS "@prefix@")
 @policy@ringfort_cxx_policy(my-plugin my_plugin.cpp)
 @io@ringfort_plugin(my-plugin my_plugin.cpp)

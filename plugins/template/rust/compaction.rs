@@ -5,8 +5,8 @@
 extern crate alloc;
 
 use alloc::{collections::BTreeMap, vec::Vec};
-use ringfort::compaction::{Call, Compaction, Plan};
 use ringfort::Result;
+use ringfort::compaction::{Call, Compaction, Plan};
 
 ringfort::options! {
     struct Options {

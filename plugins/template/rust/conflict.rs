@@ -5,8 +5,8 @@
 extern crate alloc;
 
 use alloc::vec::Vec;
-use ringfort::conflict::{Call, Conflict, Merged};
 use ringfort::Result;
+use ringfort::conflict::{Call, Conflict, Merged};
 
 struct Plugin;
 

@@ -6,8 +6,8 @@
 extern crate alloc;
 
 use alloc::vec::Vec;
-use ringfort::placement::{Call, Placement};
 use ringfort::Result;
+use ringfort::placement::{Call, Placement};
 
 ringfort::options! {
     struct Options {

@@ -1,7 +1,7 @@
 //! my-plugin: a storage engine. It keeps its entries in a BTreeMap, so they are lost when the
 //! process ends. An engine may use all of `std`, and any crate.
-use ringfort::storage::{Engine, Entry, Place, Sink, Stats};
 use ringfort::Result;
+use ringfort::storage::{Engine, Entry, Place, Sink, Stats};
 use std::collections::BTreeMap;
 use std::ops::Bound::Included;
 use std::sync::RwLock;

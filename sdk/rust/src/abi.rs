@@ -276,15 +276,11 @@ pub struct rf_plugin_note {
 
 /// An empty array of the server may have no address, which a slice must have.
 pub(crate) unsafe fn slice_of<'a, T>(data: *const T, n: usize) -> &'a [T] {
-    if n == 0 {
-        &[]
-    } else {
-        slice::from_raw_parts(data, n)
-    }
+    unsafe { if n == 0 { &[] } else { slice::from_raw_parts(data, n) } }
 }
 
 pub(crate) unsafe fn bytes_of<'a>(bytes: rf_bytes) -> &'a [u8] {
-    slice_of(bytes.data, bytes.size as usize)
+    unsafe { slice_of(bytes.data, bytes.size as usize) }
 }
 
 /// The elements of an array. They may be larger in the server than here.
@@ -293,19 +289,23 @@ pub(crate) unsafe fn elements_of<'a, T: 'a>(
     stride: u32,
     n: u32,
 ) -> impl Iterator<Item = &'a T> {
-    (0..n as usize).map(move |i| &*array.cast::<u8>().add(i * stride as usize).cast::<T>())
+    unsafe {
+        (0..n as usize).map(move |i| &*array.cast::<u8>().add(i * stride as usize).cast::<T>())
+    }
 }
 
 /// The bytes before the NUL.
 pub(crate) unsafe fn string_of<'a>(text: *const u8) -> &'a [u8] {
-    let mut size = 0;
-    while *text.add(size) != 0 {
-        size += 1;
+    unsafe {
+        let mut size = 0;
+        while *text.add(size) != 0 {
+            size += 1;
+        }
+        slice_of(text, size)
     }
-    slice_of(text, size)
 }
 
 /// The name of a node, a rack or a table. These are ASCII.
 pub(crate) unsafe fn name_of<'a>(text: *const u8) -> &'a str {
-    core::str::from_utf8(string_of(text)).unwrap_or_default()
+    unsafe { core::str::from_utf8(string_of(text)).unwrap_or_default() }
 }

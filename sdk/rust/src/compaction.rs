@@ -70,34 +70,40 @@ impl rf_compaction_ops {
 }
 
 unsafe fn put(out: &mut rf_compaction_out, plan: &Plan, n_runs: u32) -> Result {
-    if plan.inputs.len() > n_runs as usize {
-        return Err(Error::Failed("the plan has more inputs than there are runs".into()));
+    unsafe {
+        if plan.inputs.len() > n_runs as usize {
+            return Err(Error::Failed("the plan has more inputs than there are runs".into()));
+        }
+        for (at, &number) in plan.inputs.iter().enumerate() {
+            *out.inputs.add(at) = number.try_into().unwrap_or(u32::MAX);
+        }
+        out.n_inputs = plan.inputs.len() as u32;
+        out.output_max_bytes = plan.output_max_bytes;
+        out.output_level = plan.output_level;
+        out.pressure = plan.pressure;
+        Ok(())
     }
-    for (at, &number) in plan.inputs.iter().enumerate() {
-        *out.inputs.add(at) = number.try_into().unwrap_or(u32::MAX);
-    }
-    out.n_inputs = plan.inputs.len() as u32;
-    out.output_max_bytes = plan.output_max_bytes;
-    out.output_level = plan.output_level;
-    out.pressure = plan.pressure;
-    Ok(())
 }
 
 unsafe extern "C" fn check<P: Compaction>(options: *const u8, error: *mut rf_error) -> i32 {
-    let error = &mut *error;
-    code_of(P::check(&Options::read(options)), error)
+    unsafe {
+        let error = &mut *error;
+        code_of(P::check(&Options::read(options)), error)
+    }
 }
 
 unsafe extern "C" fn pick<P: Compaction>(
     input: &rf_compaction_in,
     out: *mut rf_compaction_out,
 ) -> i32 {
-    let out = &mut *out;
-    let call = Call {
-        options: Options::read(input.options),
-        runs: abi::elements_of(input.runs, input.run_size, input.n_runs).copied().collect(),
-        now_ms: input.now_ms,
-        free_bytes: input.free_bytes,
-    };
-    code_of(P::pick(&call).and_then(|plan| put(out, &plan, input.n_runs)), &mut out.error)
+    unsafe {
+        let out = &mut *out;
+        let call = Call {
+            options: Options::read(input.options),
+            runs: abi::elements_of(input.runs, input.run_size, input.n_runs).copied().collect(),
+            now_ms: input.now_ms,
+            free_bytes: input.free_bytes,
+        };
+        code_of(P::pick(&call).and_then(|plan| put(out, &plan, input.n_runs)), &mut out.error)
+    }
 }

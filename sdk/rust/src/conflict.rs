@@ -180,81 +180,97 @@ impl rf_conflict_ops {
 }
 
 unsafe fn call_of<O: Options>(input: &rf_conflict_in) -> Call<'_, O> {
-    let values = abi::elements_of(input.values, input.value_size, input.n_values);
-    Call {
-        options: O::read(input.options),
-        key: abi::bytes_of(input.key),
-        values: values
-            .map(|one| Value {
-                bytes: abi::bytes_of(one.bytes),
-                dot: one.dot,
-                expiry_ms: one.expiry_ms,
-            })
-            .collect(),
-        writing: input.flags & 1 != 0,
-        sees_all: input.flags & 2 != 0,
+    unsafe {
+        let values = abi::elements_of(input.values, input.value_size, input.n_values);
+        Call {
+            options: O::read(input.options),
+            key: abi::bytes_of(input.key),
+            values: values
+                .map(|one| Value {
+                    bytes: abi::bytes_of(one.bytes),
+                    dot: one.dot,
+                    expiry_ms: one.expiry_ms,
+                })
+                .collect(),
+            writing: input.flags & 1 != 0,
+            sees_all: input.flags & 2 != 0,
+        }
     }
 }
 
 /// If the value does not fit, the server calls again with more room.
 unsafe fn put(out: &mut rf_conflict_out, value: &[u8]) {
-    out.put = value.len() as u64;
-    out.has_value = 1;
-    if out.put <= out.capacity {
-        out.buffer.copy_from_nonoverlapping(value.as_ptr(), value.len());
+    unsafe {
+        out.put = value.len() as u64;
+        out.has_value = 1;
+        if out.put <= out.capacity {
+            out.buffer.copy_from_nonoverlapping(value.as_ptr(), value.len());
+        }
     }
 }
 
 unsafe fn keep(out: &mut rf_conflict_out, kept: &[usize], n_values: u32) -> Result {
-    if kept.len() > n_values as usize {
-        return Err(Error::Failed("more values survive than exist".into()));
+    unsafe {
+        if kept.len() > n_values as usize {
+            return Err(Error::Failed("more values survive than exist".into()));
+        }
+        for (at, &number) in kept.iter().enumerate() {
+            *out.kept.add(at) = number.try_into().unwrap_or(u32::MAX);
+        }
+        out.n_kept = kept.len() as u32;
+        Ok(())
     }
-    for (at, &number) in kept.iter().enumerate() {
-        *out.kept.add(at) = number.try_into().unwrap_or(u32::MAX);
-    }
-    out.n_kept = kept.len() as u32;
-    Ok(())
 }
 
 unsafe extern "C" fn check<P: Conflict>(options: *const u8, error: *mut rf_error) -> i32 {
-    let error = &mut *error;
-    code_of(P::check(&Options::read(options)), error)
+    unsafe {
+        let error = &mut *error;
+        code_of(P::check(&Options::read(options)), error)
+    }
 }
 
 unsafe extern "C" fn merge<P: Conflict>(input: &rf_conflict_in, out: *mut rf_conflict_out) -> i32 {
-    let out = &mut *out;
-    let result = P::merge(&call_of(input)).and_then(|merged| match merged {
-        Merged::Keep(kept) => keep(out, &kept, input.n_values),
-        Merged::Value(value) => {
-            put(out, &value);
-            Ok(())
-        }
-    });
-    code_of(result, &mut out.error)
+    unsafe {
+        let out = &mut *out;
+        let result = P::merge(&call_of(input)).and_then(|merged| match merged {
+            Merged::Keep(kept) => keep(out, &kept, input.n_values),
+            Merged::Value(value) => {
+                put(out, &value);
+                Ok(())
+            }
+        });
+        code_of(result, &mut out.error)
+    }
 }
 
 unsafe extern "C" fn change<P: Change>(input: &rf_conflict_in, out: *mut rf_conflict_out) -> i32 {
-    let out = &mut *out;
-    let value = P::change(&call_of(input), abi::bytes_of(input.sent), input.dot);
-    code_of(value.map(|value| put(out, &value)), &mut out.error)
+    unsafe {
+        let out = &mut *out;
+        let value = P::change(&call_of(input), abi::bytes_of(input.sent), input.dot);
+        code_of(value.map(|value| put(out, &value)), &mut out.error)
+    }
 }
 
 unsafe extern "C" fn show<P: Show>(input: &rf_conflict_in, out: *mut rf_conflict_out) -> i32 {
-    let out = &mut *out;
-    code_of(P::show(&call_of(input)).map(|value| put(out, &value)), &mut out.error)
+    unsafe {
+        let out = &mut *out;
+        code_of(P::show(&call_of(input)).map(|value| put(out, &value)), &mut out.error)
+    }
 }
 
 unsafe extern "C" fn update<P: Update>(input: &rf_conflict_in, out: *mut rf_conflict_out) -> i32 {
-    let out = &mut *out;
-    let updated = P::update(&call_of(input), abi::bytes_of(input.sent), input.now_ms);
-    let result = updated.map(|updated| match updated {
-        Updated::Same => {}
-        Updated::Value(value) => put(out, &value),
-        Updated::Expiring(value, ttl_s) => {
-            put(out, &value);
-            out.ttl_s = ttl_s;
-        }
-        Updated::Removed => out.removes = 1,
-    });
-    code_of(result, &mut out.error)
+    unsafe {
+        let out = &mut *out;
+        let updated = P::update(&call_of(input), abi::bytes_of(input.sent), input.now_ms);
+        let result = updated.map(|updated| match updated {
+            Updated::Same => {}
+            Updated::Value(value) => put(out, &value),
+            Updated::Expiring(value, ttl_s) => {
+                put(out, &value);
+                out.ttl_s = ttl_s;
+            }
+            Updated::Removed => out.removes = 1,
+        });
+        code_of(result, &mut out.error)
+    }
 }

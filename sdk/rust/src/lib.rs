@@ -15,8 +15,6 @@
 //! the call as a failure of the plugin. `ringfort plugin new KIND NAME --language rust` makes a
 //! whole plugin, and the C headers state the rules of each kind.
 #![cfg_attr(not(feature = "std"), no_std)]
-// Before 1.68 this needs RUSTC_BOOTSTRAP=ringfort, which a new policy has in .cargo/config.toml.
-#![cfg_attr(all(before_1_68, panic = "abort", not(feature = "std")), feature(alloc_error_handler))]
 #![warn(missing_docs)]
 
 extern crate alloc;

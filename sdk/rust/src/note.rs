@@ -1,6 +1,6 @@
 //! Notes: data in the file, which the loader reads before any code of the plugin runs. All of this
 //! is for the macros, and runs in the compiler.
-use crate::abi::{rf_example, rf_option, rf_plugin_note, RF_MAJOR};
+use crate::abi::{RF_MAJOR, rf_example, rf_option, rf_plugin_note};
 use core::mem::size_of;
 
 /// An ELF note.
@@ -57,7 +57,7 @@ macro_rules! note {
     ($body:ident, $note:expr) => {
         const _: () = {
             #[used]
-            #[link_section = ".note.ringfort"]
+            #[unsafe(link_section = ".note.ringfort")]
             static NOTE: $crate::note::Note<$crate::abi::$body> = $note;
         };
     };
@@ -71,7 +71,7 @@ macro_rules! plugin {
         $crate::plugin!($kind, $name, $type, $ops, 1);
     };
     ($kind:literal, $name:expr, $type:ident, $ops:expr, $minor:expr) => {
-        #[export_name = "ringfort_plugin"]
+        #[unsafe(export_name = "ringfort_plugin")]
         static RINGFORT_PLUGIN: $crate::abi::$type = $ops;
         $crate::note!(
             rf_plugin_note,

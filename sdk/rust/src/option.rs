@@ -85,9 +85,11 @@ pub trait Kind {
 /// As for [`Kind::read`].
 #[doc(hidden)]
 pub unsafe fn next<K: Kind>(at: &mut *const u8) -> K::Value {
-    let value = K::read(*at);
-    *at = at.add(K::SIZE);
-    value
+    unsafe {
+        let value = K::read(*at);
+        *at = at.add(K::SIZE);
+        value
+    }
 }
 
 const fn declare(r#type: u32, words: &str, [def, min, max]: [i64; 3], doc: &str) -> rf_option {
@@ -102,8 +104,10 @@ macro_rules! number_kind {
         impl Kind for $kind {
             type Value = $value;
             unsafe fn read(at: *const u8) -> $value {
-                let convert: fn(i64) -> $value = $convert;
-                convert(*at.cast::<i64>())
+                unsafe {
+                    let convert: fn(i64) -> $value = $convert;
+                    convert(*at.cast::<i64>())
+                }
             }
         }
     };
@@ -152,7 +156,7 @@ impl Kind for Text {
     type Value = String;
     const SIZE: usize = 128;
     unsafe fn read(at: *const u8) -> String {
-        String::from_utf8_lossy(string_of(at)).into_owned()
+        unsafe { String::from_utf8_lossy(string_of(at)).into_owned() }
     }
 }
 

@@ -83,31 +83,36 @@ impl rf_placement_ops {
 }
 
 unsafe extern "C" fn check<P: Placement>(options: *const u8, error: *mut rf_error) -> i32 {
-    let error = &mut *error;
-    code_of(P::check(&Options::read(options)), error)
+    unsafe {
+        let error = &mut *error;
+        code_of(P::check(&Options::read(options)), error)
+    }
 }
 
 unsafe extern "C" fn place<P: Placement>(
     input: &rf_placement_in,
     out: *mut rf_placement_out,
 ) -> i32 {
-    let out = &mut *out;
-    let (n_positions, copies) = (input.n_positions as usize, input.copies as usize);
-    let nodes = abi::elements_of(input.nodes, input.node_size, input.n_nodes).map(|node| Node {
-        id: node.id,
-        name: abi::name_of(node.name),
-        rack: node.rack as usize,
-        weight: node.weight,
-    });
-    let racks = abi::slice_of(input.racks, input.n_racks as usize);
-    let call = Call {
-        options: Options::read(input.options),
-        nodes: nodes.collect(),
-        racks: racks.iter().map(|&name| abi::name_of(name)).collect(),
-        tokens: abi::slice_of(input.tokens, n_positions),
-        owners: abi::slice_of(input.owners, n_positions),
-        copies,
-    };
-    let replicas = slice::from_raw_parts_mut(out.replicas, n_positions * copies);
-    code_of(P::place(&call, replicas), &mut out.error)
+    unsafe {
+        let out = &mut *out;
+        let (n_positions, copies) = (input.n_positions as usize, input.copies as usize);
+        let nodes =
+            abi::elements_of(input.nodes, input.node_size, input.n_nodes).map(|node| Node {
+                id: node.id,
+                name: abi::name_of(node.name),
+                rack: node.rack as usize,
+                weight: node.weight,
+            });
+        let racks = abi::slice_of(input.racks, input.n_racks as usize);
+        let call = Call {
+            options: Options::read(input.options),
+            nodes: nodes.collect(),
+            racks: racks.iter().map(|&name| abi::name_of(name)).collect(),
+            tokens: abi::slice_of(input.tokens, n_positions),
+            owners: abi::slice_of(input.owners, n_positions),
+            copies,
+        };
+        let replicas = slice::from_raw_parts_mut(out.replicas, n_positions * copies);
+        code_of(P::place(&call, replicas), &mut out.error)
+    }
 }

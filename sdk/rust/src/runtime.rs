@@ -7,14 +7,14 @@ use core::ptr::null_mut;
 use core::sync::atomic::{AtomicPtr, Ordering};
 
 /// The loader sets it before the first call.
-#[export_name = "ringfort_arena"]
+#[unsafe(export_name = "ringfort_arena")]
 static ARENA: AtomicPtr<rf_call_arena> = AtomicPtr::new(null_mut());
 
 /// The alignment of every block of the arena.
 const ALIGNMENT: usize = 16;
 
 #[link(name = "c")] // for memcpy and the like
-extern "C" {}
+unsafe extern "C" {}
 
 fn arena() -> &'static rf_call_arena {
     unsafe { &*ARENA.load(Ordering::Relaxed) }
@@ -28,21 +28,25 @@ static ALLOCATOR: Allocator = Allocator;
 // For a larger alignment, the address of the arena's block lies just before the aligned one.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        if layout.align() <= ALIGNMENT {
-            return (arena().alloc)(layout.size() as u64);
+        unsafe {
+            if layout.align() <= ALIGNMENT {
+                return (arena().alloc)(layout.size() as u64);
+            }
+            let block = (arena().alloc)(layout.size().saturating_add(layout.align()) as u64);
+            if block.is_null() {
+                return block;
+            }
+            let aligned = block.add(layout.align() - block as usize % layout.align());
+            *aligned.cast::<*mut u8>().sub(1) = block;
+            aligned
         }
-        let block = (arena().alloc)(layout.size().saturating_add(layout.align()) as u64);
-        if block.is_null() {
-            return block;
-        }
-        let aligned = block.add(layout.align() - block as usize % layout.align());
-        *aligned.cast::<*mut u8>().sub(1) = block;
-        aligned
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
-        let is_moved = layout.align() > ALIGNMENT;
-        (arena().release)(if is_moved { *block.cast::<*mut u8>().sub(1) } else { block });
+        unsafe {
+            let is_moved = layout.align() > ALIGNMENT;
+            (arena().release)(if is_moved { *block.cast::<*mut u8>().sub(1) } else { block });
+        }
     }
 }
 
@@ -56,21 +60,14 @@ fn fail(panic: &core::panic::PanicInfo) -> ! {
     unsafe { (arena().fail)(error.text.as_ptr(), size as u64) }
 }
 
-/// Later compilers do the same by themselves.
-#[cfg(before_1_68)]
-#[alloc_error_handler]
-fn fail_to_allocate(layout: Layout) -> ! {
-    panic!("memory allocation of {} bytes failed", layout.size())
-}
-
 // `core` and `alloc` were compiled for unwinding, so they refer to these. Nothing unwinds.
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 extern "C" fn rust_eh_personality() -> ! {
     unreachable!()
 }
 
-#[export_name = "_Unwind_Resume"]
+#[unsafe(export_name = "_Unwind_Resume")]
 extern "C" fn unwind_resume() -> ! {
     unreachable!()
 }

@@ -1,10 +1,10 @@
 //! Storage engines: an ordered map from byte strings to byte strings, with atomic batches. The
 //! header `ringfort/storage_plugin.h` states the rules.
-use crate::abi::{self, rf_bytes, rf_entry, rf_error, rf_sink, Instance};
+use crate::abi::{self, Instance, rf_bytes, rf_entry, rf_error, rf_sink};
 use crate::abi::{rf_storage_in, rf_storage_ops, rf_storage_stats};
 use crate::error::code_of;
 use crate::{Error, Options, Result};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::{ffi::OsStr, mem::size_of, os::unix::ffi::OsStrExt, path::Path};
 
 /// What an instance is opened for: one partition of a table.
@@ -133,13 +133,17 @@ fn contain(work: impl FnOnce() -> Result) -> Result {
 }
 
 unsafe fn give(sink: *mut rf_sink, key: &[u8], value: &[u8]) -> bool {
-    let raw = |bytes: &[u8]| rf_bytes { data: bytes.as_ptr(), size: bytes.len() as u64 };
-    ((*sink).take)(sink, raw(key), raw(value)) != 0
+    unsafe {
+        let raw = |bytes: &[u8]| rf_bytes { data: bytes.as_ptr(), size: bytes.len() as u64 };
+        ((*sink).take)(sink, raw(key), raw(value)) != 0
+    }
 }
 
 unsafe extern "C" fn check<E: Engine>(options: *const u8, error: *mut rf_error) -> i32 {
-    let error = &mut *error;
-    code_of(contain(|| E::check(&Options::read(options))), error)
+    unsafe {
+        let error = &mut *error;
+        code_of(contain(|| E::check(&Options::read(options))), error)
+    }
 }
 
 unsafe extern "C" fn open<E: Engine>(
@@ -147,20 +151,24 @@ unsafe extern "C" fn open<E: Engine>(
     ret_instance: *mut Instance,
     error: *mut rf_error,
 ) -> i32 {
-    let error = &mut *error;
-    let place = Place {
-        options: Options::read(input.options),
-        table: abi::name_of(input.table),
-        dir: Path::new(OsStr::from_bytes(abi::string_of(input.dir))),
-        n_partitions: input.n_partitions,
-    };
-    let keep = |engine: E| *ret_instance = Box::into_raw(Box::new(engine)).cast();
-    code_of(contain(|| E::open(&place).map(keep)), error)
+    unsafe {
+        let error = &mut *error;
+        let place = Place {
+            options: Options::read(input.options),
+            table: abi::name_of(input.table),
+            dir: Path::new(OsStr::from_bytes(abi::string_of(input.dir))),
+            n_partitions: input.n_partitions,
+        };
+        let keep = |engine: E| *ret_instance = Box::into_raw(Box::new(engine)).cast();
+        code_of(contain(|| E::open(&place).map(keep)), error)
+    }
 }
 
 unsafe extern "C" fn close<E: Engine>(instance: Instance) {
-    let engine = Box::from_raw(instance.cast::<E>());
-    let _ = catch_unwind(AssertUnwindSafe(|| drop(engine))); // the panic hook has printed it
+    unsafe {
+        let engine = Box::from_raw(instance.cast::<E>());
+        let _ = catch_unwind(AssertUnwindSafe(|| drop(engine))); // the panic hook has printed it
+    }
 }
 
 unsafe extern "C" fn write<E: Engine>(
@@ -169,15 +177,17 @@ unsafe extern "C" fn write<E: Engine>(
     n: u32,
     error: *mut rf_error,
 ) -> i32 {
-    let error = &mut *error;
-    let entries: Vec<Entry> = abi::slice_of(entries, n as usize)
-        .iter()
-        .map(|entry| Entry {
-            key: abi::bytes_of(entry.key),
-            value: (entry.value.size != 0).then(|| abi::bytes_of(entry.value)),
-        })
-        .collect();
-    code_of(contain(|| (*instance.cast::<E>()).write(&entries)), error)
+    unsafe {
+        let error = &mut *error;
+        let entries: Vec<Entry> = abi::slice_of(entries, n as usize)
+            .iter()
+            .map(|entry| Entry {
+                key: abi::bytes_of(entry.key),
+                value: (entry.value.size != 0).then(|| abi::bytes_of(entry.value)),
+            })
+            .collect();
+        code_of(contain(|| (*instance.cast::<E>()).write(&entries)), error)
+    }
 }
 
 unsafe extern "C" fn scan<E: Engine>(
@@ -188,10 +198,12 @@ unsafe extern "C" fn scan<E: Engine>(
     sink: *mut rf_sink,
     error: *mut rf_error,
 ) -> i32 {
-    let error = &mut *error;
-    let (engine, reverse) = (&*instance.cast::<E>(), flags & 1 != 0);
-    let (first, last) = (abi::bytes_of(first), abi::bytes_of(last));
-    code_of(contain(|| engine.scan(first, last, reverse, &mut |k, v| give(sink, k, v))), error)
+    unsafe {
+        let error = &mut *error;
+        let (engine, reverse) = (&*instance.cast::<E>(), flags & 1 != 0);
+        let (first, last) = (abi::bytes_of(first), abi::bytes_of(last));
+        code_of(contain(|| engine.scan(first, last, reverse, &mut |k, v| give(sink, k, v))), error)
+    }
 }
 
 unsafe extern "C" fn get<E: Engine>(
@@ -201,15 +213,19 @@ unsafe extern "C" fn get<E: Engine>(
     sink: *mut rf_sink,
     error: *mut rf_error,
 ) -> i32 {
-    let error = &mut *error;
-    let (engine, key, no_wait) = (&*instance.cast::<E>(), abi::bytes_of(key), flags & 2 != 0);
-    code_of(contain(|| engine.get(key, no_wait, &mut |k, v| give(sink, k, v))), error)
+    unsafe {
+        let error = &mut *error;
+        let (engine, key, no_wait) = (&*instance.cast::<E>(), abi::bytes_of(key), flags & 2 != 0);
+        code_of(contain(|| engine.get(key, no_wait, &mut |k, v| give(sink, k, v))), error)
+    }
 }
 
 unsafe extern "C" fn stats<E: Engine>(instance: Instance, out: *mut rf_storage_stats) {
-    let out = &mut *out;
-    if let Ok(stats) = catch_unwind(AssertUnwindSafe(|| (*instance.cast::<E>()).stats())) {
-        out.full = stats.full.into();
-        out.memory_bytes = stats.memory_bytes;
+    unsafe {
+        let out = &mut *out;
+        if let Ok(stats) = catch_unwind(AssertUnwindSafe(|| (*instance.cast::<E>()).stats())) {
+            out.full = stats.full.into();
+            out.memory_bytes = stats.memory_bytes;
+        }
     }
 }

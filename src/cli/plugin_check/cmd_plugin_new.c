@@ -31,7 +31,6 @@ struct kind {
 struct file {
     /* Template and target paths; both may contain fill_text's placeholders. */
     const char *from, *to;
-    bool        only_policies;
 };
 
 struct language {
@@ -51,25 +50,24 @@ static const struct language languages[] = {
      "c",
      true,
      "cmake -B build && cmake --build build",
-     {{"@kind@.c", "my_plugin.c", false},
-      {"CMakeLists.txt", "CMakeLists.txt", false},
-      {"README.md", "README.md", false}}},
+     {{"@kind@.c", "my_plugin.c"},
+      {"CMakeLists.txt", "CMakeLists.txt"},
+      {"README.md", "README.md"}}},
     {"c++",
      "cpp",
      true,
      "cmake -B build && cmake --build build",
-     {{"cxx/@kind@.cpp", "my_plugin.cpp", false},
-      {"cxx/CMakeLists.txt", "CMakeLists.txt", false},
-      {"cxx/README.md", "README.md", false}}},
+     {{"cxx/@kind@.cpp", "my_plugin.cpp"},
+      {"cxx/CMakeLists.txt", "CMakeLists.txt"},
+      {"cxx/README.md", "README.md"}}},
     /* There is no Rust template for hooks, because their interface may still change with each release. */
     {"rust",
      "rs",
      false,
      "cargo build --release && install -D target/release/libplugin.so build/my-plugin.so",
-     {{"rust/@kind@.rs", "src/lib.rs", false},
-      {"rust/manifest.toml", "Cargo.toml", false},
-      {"rust/config.toml", ".cargo/config.toml", true},
-      {"rust/README.md", "README.md", false}}},
+     {{"rust/@kind@.rs", "src/lib.rs"},
+      {"rust/manifest.toml", "Cargo.toml"},
+      {"rust/README.md", "README.md"}}},
 };
 
 /* The plugin that the user has asked for. */
@@ -177,11 +175,6 @@ static bool write_text(const char *path, const char *text)
     return true;
 }
 
-static bool is_wanted(const struct file *file, const struct order *order)
-{
-    return file->from != NULL && (order->kind->is_policy || !file->only_policies);
-}
-
 /* Checks that none of the files exists before any is created, so that no half-made plugin is
  * left. Otherwise prints the conflicting file, and returns false. */
 static bool has_room(const struct order *order)
@@ -190,7 +183,7 @@ static bool has_room(const struct order *order)
         const struct file *file = &order->language->files[i];
         struct stat        found;
         char               to[256];
-        if (!is_wanted(file, order)) {
+        if (file->from == NULL) {
             continue;
         }
         fill_short(file->to, order, to);
@@ -293,7 +286,7 @@ static int run_plugin_new(struct rf_cli *cli)
     bool    made = has_room(&order);
     for (uint32_t i = 0; made && i < FILES_MAX; i++) {
         const struct file *file = &order.language->files[i];
-        if (is_wanted(file, &order)) {
+        if (file->from != NULL) {
             made = make_file(file, &order, files);
         }
     }

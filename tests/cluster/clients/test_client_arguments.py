@@ -14,6 +14,7 @@ import ringfort
 from harness.clients import answering, options, run as run_js
 from harness.cluster import BIN, Cluster
 from harness.edge import make_cert
+from harness.python_packages import OFFLINE
 from harness.tables import make_table
 
 ROOT = pathlib.Path(__file__).parents[3]
@@ -283,9 +284,8 @@ def test_js_arguments(site):
     assert 'put has no option "tabel"' in done.stderr
 
 
-@pytest.mark.needs("npm", "pip")
+@pytest.mark.needs("npm")
 def test_installed_from_git(site, tmp_path):
-    """Debian's packages stand in for the registry: pip, setuptools, wheel and httptools."""
     repository, project = tmp_path / "ringfort", tmp_path / "project"
     shutil.copytree(ROOT / "clients", repository / "clients", ignore=shutil.ignore_patterns("__pycache__", "build", "*.egg-info"))
     shutil.copy(ROOT / "package.json", repository)
@@ -293,7 +293,7 @@ def test_installed_from_git(site, tmp_path):
     (project / "package.json").write_text("{}")
     script = f"""
         git -C {repository} init -q && git -C {repository} add . && git -C {repository} -c user.name=test -c user.email=test@example.com commit -qm test
-        /usr/bin/python3 -m venv --system-site-packages venv
+        python3 -m venv venv
         venv/bin/pip install -q --no-index --no-build-isolation 'git+file://{repository}#subdirectory=clients/python'
         npm install --silent --no-audit --no-update-notifier git+file://{repository}
         rm -rf {repository}
@@ -301,7 +301,7 @@ def test_installed_from_git(site, tmp_path):
         node --input-type=module -e 'import {{ Client }} from "ringfort"; const store = new Client();
             console.log(`${{(await store.get("git", {{ consistency: "strong" }})).value}}`); store.close()'
     """
-    done = subprocess.run(["bash", "-ec", script], cwd=project, env={"PATH": os.environ["PATH"], "HOME": str(tmp_path), **variables(site)}, text=True,
-                          capture_output=True, timeout=300, check=False)
+    done = subprocess.run(["bash", "-ec", script], cwd=project, env={"PATH": os.environ["PATH"], "HOME": str(tmp_path), **OFFLINE, **variables(site)},
+                          text=True, capture_output=True, timeout=300, check=False)
     assert done.stdout == "both\n", done.stderr
     assert json.loads((ROOT / "package.json").read_text())["version"] == json.loads((ROOT / "clients/js/package.json").read_text())["version"]

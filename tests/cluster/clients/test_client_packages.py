@@ -11,6 +11,7 @@ import trio
 from harness.clients import install, options, run
 from harness.cluster import BIN, ROOT, Cluster
 from harness.drivers import GO, GO_ENVIRONMENT
+from harness.python_packages import INSTALLED, OFFLINE
 from harness.transfer import environment
 
 pytestmark = pytest.mark.slow
@@ -33,16 +34,15 @@ def succeed(command, **more):
     return done.stdout
 
 
-@pytest.mark.needs("pip")
+@pytest.mark.slow
 def test_the_fixtures_for_pytest(tmp_path):
-    debian = "/usr/lib/python3/dist-packages"
-    install("python", tmp_path, PYTHONPATH=debian, PIP_NO_INDEX="1", PIP_NO_BUILD_ISOLATION="0")
+    install("python", tmp_path, **OFFLINE)
     second = "\ndef test_empty(ringfort_client):\n    assert not list(ringfort_client.items())\n"
     (tmp_path / "test_app.py").write_text(block("python", "python", "def test_") + second)
     command = [tmp_path / "venv/bin/python", "-m", "pytest", "-q", "--basetemp", tmp_path / "run", "test_app.py"]
-    assert "2 passed" in succeed(command, cwd=tmp_path, env={"PYTHONPATH": debian, "PATH": f"{BIN}:/usr/bin:/bin"})
+    assert "2 passed" in succeed(command, cwd=tmp_path, env={"PYTHONPATH": INSTALLED, "PATH": f"{BIN}:/usr/bin:/bin"})
     assert not list((tmp_path / "run").rglob("pid"))
-    assert "RINGFORT_COMMAND" in subprocess.run(command, cwd=tmp_path, env={"PYTHONPATH": debian, "PATH": str(tmp_path)}, text=True, capture_output=True).stdout
+    assert "RINGFORT_COMMAND" in subprocess.run(command, cwd=tmp_path, env={"PYTHONPATH": INSTALLED, "PATH": str(tmp_path)}, text=True, capture_output=True).stdout
 
 
 def test_the_feed_of_the_js_readme(site):
@@ -61,7 +61,7 @@ export async function use(store: Client): Promise<string | undefined> {
 """
 
 
-@pytest.mark.needs("npm", "linters")
+@pytest.mark.needs("npm", "eslint")
 @pytest.mark.parametrize("package", [".", "clients/js"])
 def test_the_types_as_installed(tmp_path, package):
     """Without @types/node, and with each way to find a package."""
@@ -72,8 +72,8 @@ def test_the_types_as_installed(tmp_path, package):
     (app / "package.json").write_text('{"type": "module"}')
     (app / "use.ts").write_text(TYPESCRIPT)
     succeed(["npm", "install", "--offline", "--install-links", source / package], cwd=app, env={"PATH": os.environ["PATH"], "HOME": tmp_path})
-    for flags in ("--module nodenext --lib es2022", "--module es2020 --moduleResolution node --target es2020"):
-        succeed(["tsc", "--noEmit", "--strict", *flags.split(), "use.ts"], cwd=app)
+    for flags in ("--module nodenext --lib es2022", "--module esnext --moduleResolution bundler --target es2020"):
+        succeed([ROOT / "build/eslint/node_modules/.bin/tsc", "--noEmit", "--strict", *flags.split(), "use.ts"], cwd=app)
 
 
 @pytest.mark.needs("go")
@@ -83,7 +83,7 @@ def test_the_go_module_from_git(site, tmp_path):
     shutil.copytree(ROOT / "clients/go", repository / "clients/go")
     (tmp_path / ".gitconfig").write_text(f'[url "file://{repository}"]\ninsteadOf = https://git.example.com/ringfort\ninsteadOf = https://git.example.com/ringfort.git\n'
                                          '[protocol]\nallow = never\n[protocol "file"]\nallow = always\n[user]\nname = test\nemail = test@example.com\n')
-    variables = {**GO_ENVIRONMENT, **environment(site), "PATH": f"{os.path.dirname(GO)}:/usr/bin:/bin", "HOME": tmp_path, "GOPATH": tmp_path / "go",
+    variables = {**GO_ENVIRONMENT, **environment(site), "HOME": tmp_path, "GOPATH": tmp_path / "go",
                  "GOFLAGS": "-modcacherw -buildvcs=false"}
     succeed(["sh", "-ec", "git init -qb main; git add .; git commit -qm client"], cwd=repository, env=variables)
     app.mkdir()

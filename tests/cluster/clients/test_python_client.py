@@ -11,6 +11,7 @@ import pytest
 import ringfort
 from harness.clients import ANSWERS, DOUBTS, OUTCOMES, answering, check_asked, install, options, silent
 from harness.cluster import Cluster, until
+from harness.python_packages import INSTALLED, OFFLINE
 
 ROOT = pathlib.Path(__file__).parents[3]
 
@@ -23,13 +24,12 @@ def test_readme(shared):
     exec(code, {"options": options(shared)})
 
 
-@pytest.mark.needs("pip")
+@pytest.mark.slow
 def test_install(tmp_path):
-    """The command in its README installs the client. Debian's packages stand in for the registry: setuptools, wheel and httptools."""
-    debian = "/usr/lib/python3/dist-packages"
-    install("python", tmp_path, PYTHONPATH=debian, PIP_NO_INDEX="1", PIP_NO_BUILD_ISOLATION="0")  # pip takes 0 for "no isolation"
+    """The command in its README installs the client."""
+    install("python", tmp_path, **OFFLINE)
     done = subprocess.run([tmp_path / "venv/bin/python", "-c", "from ringfort import AsyncClient, Client, __file__; print(__file__)"],
-                          cwd=tmp_path, env={"PYTHONPATH": debian}, text=True, capture_output=True)
+                          cwd=tmp_path, env={"PYTHONPATH": INSTALLED}, text=True, capture_output=True)
     assert done.stdout.startswith(str(tmp_path / "venv")), done.stderr
     assert pathlib.Path(done.stdout.strip()).with_name("py.typed").exists()
 

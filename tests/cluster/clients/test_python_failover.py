@@ -158,7 +158,6 @@ def test_a_lock_stays_with_the_parent_of_a_fork(shared):
     assert printed.splitlines() == ["False True", "lost", "True True"]
 
 
-@pytest.mark.needs("anyio")
 def test_a_cancellation_by_anyio_releases_the_lock(shared):
     """The release needs a new connection, and so has to wait before it can send anything."""
     import anyio

@@ -9,8 +9,7 @@ from harness.cluster import BIN, ROOT
 from harness.plugins import World, run
 from harness.tables import make_table
 
-# Debian's Rust is the oldest that the crate supports. RINGFORT_RUST_BIN names the folder of another one.
-ENV = {**os.environ, "PATH": f"{BIN}:{os.environ.get('RINGFORT_RUST_BIN', '/usr/bin')}:{os.environ['PATH']}", "CARGO_NET_OFFLINE": "true",
+ENV = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "CARGO_NET_OFFLINE": "true",
        "CFLAGS": "-Werror -Wconversion", "CXXFLAGS": "-Werror -Wconversion", "RUSTFLAGS": "-D warnings"}
 ONE_COPY = "replication: {n: 1, write_quorum: 1, read_quorum: 1}"
 MERGE = """#include <ringfort/plugin.h>
@@ -117,7 +116,7 @@ def test_cargo_test_and_debug_build(tmp_path):
 
 
 @pytest.mark.needs("c++", "clang", "rust")
-@pytest.mark.parametrize("suffix, compiler", [("cpp", "g++"), large("cpp", "clang++"), ("rs", "rustc")])
+@pytest.mark.parametrize("suffix, compiler", [("cpp", "g++"), large("cpp", "clang++-22"), ("rs", "rustc")])
 def test_library(suffix, compiler, world, tmp_path):
     """Strings, maps, sorting and formatting work in a node. A panic, what would throw, and a full arena fail one request with their
     reason, and the next one is served."""
@@ -163,7 +162,7 @@ def test_what_cxx_may_not_use(header, code, tmp_path):
 def test_ordinary_rust_gets_advice(tmp_path):
     """A library without the crate, and a policy with `std`."""
     plugin, env = tmp_path / "my-plugin.so", {**ENV, "CARGO_PKG_VERSION": "1", "RUSTFLAGS": ""}
-    rustc = ["rustc", "--edition", "2021", "-C", "strip=symbols", "--crate-type"]
+    rustc = ["rustc", "--edition", "2024", "-C", "strip=symbols", "--crate-type"]
     run(*rustc, "cdylib", "-o", plugin, "-", input="", cwd=tmp_path, env=env)
     assert "--language c|c++|rust` makes one that loads" in refusal(plugin)
     run(*rustc, "lib", "--crate-name", "ringfort", "--cfg", 'feature="std"', ROOT / "sdk/rust/src/lib.rs", cwd=tmp_path, env=env)

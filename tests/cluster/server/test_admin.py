@@ -272,6 +272,6 @@ def test_the_socket_refuses_other_users(lonely):
     (node.dir / "data/admin.sock").chmod(0o666)
     ask = ("import os, socket; os.setuid(65534); s = socket.socket(socket.AF_UNIX); s.connect('admin.sock'); "
            "s.send(b'GET /admin/v1/status HTTP/1.0\\r\\n\\r\\n'); print(s.recv(100))")
-    done = subprocess.run(["/usr/bin/python3", "-c", ask], cwd=node.dir / "data", text=True, capture_output=True, timeout=60)
+    done = subprocess.run(["python3", "-c", ask], cwd=node.dir / "data", text=True, capture_output=True, timeout=60)
     assert "HTTP" not in done.stdout
     node.wait_log("event=admin_socket_refused uid=65534")

@@ -1,4 +1,5 @@
 """Each linter of `./dev lint` objects to a new file with a fault of its kind, and the list of files needs no git."""
+import os
 import pathlib
 import shutil
 import subprocess
@@ -24,7 +25,7 @@ def lint(name, text):
         return subprocess.run([ROOT / "tools/lint_new.py", path], text=True, capture_output=True, check=False)
 
 
-@pytest.mark.needs("linters", "ruff")
+@pytest.mark.needs("linters", "ruff", "eslint")
 @pytest.mark.parametrize("tool", FAULTS)
 def test_a_fault_is_found(tool):
     name, text, finding = FAULTS[tool]
@@ -32,7 +33,7 @@ def test_a_fault_is_found(tool):
     assert done.returncode == 1 and finding in done.stdout, done.stdout + done.stderr
 
 
-@pytest.mark.needs("linters", "ruff")
+@pytest.mark.needs("linters", "ruff", "eslint")
 def test_a_new_module_may_import_an_older_one():
     """tsc also objects to the older module, which has no types."""
     done = lint("a.js", 'import {byId} from "../../console/dom.js";\n\nexport const page = () => byId("page") ?? null;\n')
@@ -49,8 +50,8 @@ def test_files_are_listed_without_git(tmp_path):
 
 def test_clang_tidy_looks_again_only_at_what_a_change_touches(tmp_path):
     """A script in its place notes the files that it is given."""
-    (tmp_path / "clang-tidy").write_text(f'#!/bin/sh\nfor file; do :; done\n[ "$file" = --version ] || basename "$file" >>{tmp_path}/seen\n')
-    (tmp_path / "clang-tidy").chmod(0o755)
+    (tmp_path / "clang-tidy-22").write_text(f'#!/bin/sh\nfor file; do :; done\n[ "$file" = --version ] || basename "$file" >>{tmp_path}/seen\n')
+    (tmp_path / "clang-tidy-22").chmod(0o755)
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as name:
         folder = pathlib.Path(name)
 
@@ -58,7 +59,7 @@ def test_clang_tidy_looks_again_only_at_what_a_change_touches(tmp_path):
             for file, text in files.items():
                 (folder / file.replace("_", ".")).write_text(text)
             (tmp_path / "seen").write_text("")
-            subprocess.run([ROOT / "tools/lint_new.py", folder / "a.c", folder / "b.c"], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True)
+            subprocess.run([ROOT / "tools/lint_new.py", folder / "a.c", folder / "b.c"], env={"PATH": f"{tmp_path}:{os.environ['PATH']}"}, check=True)
             return sorted((tmp_path / "seen").read_text().split())
         assert seen_after(a_c='#include "outer.h"\n', outer_h='#include "inner.h"\n', inner_h="", b_c="") == ["a.c", "b.c"]
         assert seen_after() == []

@@ -10,7 +10,7 @@ import pytest
 from harness.cluster import BIN, ROOT, until
 from harness.preload import preloaded
 
-RUNNER = ["/usr/bin/python3", "tools/testing/main.py"]
+RUNNER = ["python3", "tools/testing/main.py"]
 
 
 class Project:
@@ -187,7 +187,7 @@ def test_parts_have_equal_work_and_begin_with_their_longest_files(project):
         project.write(f"tests/cluster/test_{name}.py", f"import pytest\n@pytest.mark.{marker}\ndef test_it():\n    pass\n")
 
     def files_of(part):
-        command = ["/usr/bin/python3", "-m", "pytest", "--collect-only", "-q", "--part", part, "tests/cluster"]
+        command = ["python3", "-m", "pytest", "--collect-only", "-q", "--part", part, "tests/cluster"]
         return re.findall(r"test_(\w)\.py::", subprocess.check_output(command, cwd=project.path, env=project.env, text=True))
     assert [files_of("1/2"), files_of("2/2")] == [["c"], ["b", "a", "d"]]
 

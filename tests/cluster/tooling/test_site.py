@@ -13,12 +13,13 @@ from selenium.webdriver.support.wait import WebDriverWait
 
 pytestmark = pytest.mark.needs("chromium", "sphinx")
 ROOT = pathlib.Path(__file__).parents[3]
+PYTHON = ROOT / "build/sphinx/bin/python"
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory):
     folder = tmp_path_factory.mktemp("site")
-    subprocess.run([ROOT / "tools/docs/build.py", folder], check=True)
+    subprocess.run([PYTHON, ROOT / "tools/docs/build.py", folder], check=True)
     return folder
 
 
@@ -55,5 +56,5 @@ def test_a_broken_link_fails_the_build(tmp_path, link, said):
     (tmp_path / "docs").mkdir()
     (tmp_path / "docs/README.md").write_text(f"# Manual\n[A link]({link})\n")
     (tmp_path / "docs/other.md").write_text("# Other\n")
-    done = subprocess.run([tmp_path / "tools/docs/build.py", tmp_path / "site"], text=True, capture_output=True, check=False)
+    done = subprocess.run([PYTHON, tmp_path / "tools/docs/build.py", tmp_path / "site"], text=True, capture_output=True, check=False)
     assert done.returncode != 0 and said in done.stderr, done.stderr
