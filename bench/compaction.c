@@ -199,17 +199,17 @@ static void ringfort_apply(struct ringfort *ringfort, const char *key, struct rf
 {
     struct rf_store_done done;
     struct rf_store_op   op = {
-          .kind = RF_STORE_APPLY,
-          .as.apply.mode = RF_APPLY_REFUSE_IF_NEWER,
-          .table = ringfort->policy.id,
-          .token = rf_hash64(rf_slice(key, KEY_SIZE), SEED),
-          .as.apply.row = {.version = {rf_hlc_make(ringfort->bench->time_ms, 0) +
-                                           (ringfort->hlc++ & 0xffff),
-                                       1},
-                           .expiry_ms = expiry_ms,
-                           .flags = flags,
-                           .key = rf_slice(key, KEY_SIZE),
-                           .value = value},
+        .kind = RF_STORE_APPLY,
+        .as.apply.mode = RF_APPLY_REFUSE_IF_NEWER,
+        .table = ringfort->policy.id,
+        .token = rf_hash64(rf_slice(key, KEY_SIZE), SEED),
+        .as.apply.row = {.version = {rf_hlc_make(ringfort->bench->time_ms, 0) +
+                                         (ringfort->hlc++ & 0xffff),
+                                     1},
+                         .expiry_ms = expiry_ms,
+                         .flags = flags,
+                         .key = rf_slice(key, KEY_SIZE),
+                         .value = value},
     };
     while (rf_ok(rf_lsm_ops.submit(ringfort->store, &op, &done)) &&
            done.status != RF_STORE_STORED) {

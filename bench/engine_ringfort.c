@@ -279,18 +279,18 @@ static void *open_handle(const struct bench_settings *settings, bool clustered)
     struct handle                *handle = RF_NEW(struct handle);
     static struct rf_table_policy policy;
     struct rf_err                 error = {0};
-    struct rf_db_config           config = {.fs = files(settings),
-                                            .dir = settings->dir,
-                                            .n_partitions = 16,
-                                            .n_shards = 1,
-                                            .segment_max = settings->memtable / 4, /* as in the server */
-                                            .wal_allocate = 1u << 20,
-                                            .random = 77,
-                                            .memtable_max = settings->memtable,
-                                            .memtable_total_max = settings->memtable,
-                                            .run_all = rf_parallel_run,
-                                            .block_cache = settings->block_cache,
-                                            .wal_max = UINT64_C(1) << 30};
+    struct rf_db_config config = {.fs = files(settings),
+                                  .dir = settings->dir,
+                                  .n_partitions = 16,
+                                  .n_shards = 1,
+                                  .segment_max = settings->memtable / 4, /* as in the server */
+                                  .wal_allocate = 1u << 20,
+                                  .random = 77,
+                                  .memtable_max = settings->memtable,
+                                  .memtable_total_max = settings->memtable,
+                                  .run_all = rf_parallel_run,
+                                  .block_cache = settings->block_cache,
+                                  .wal_max = UINT64_C(1) << 30};
     load_policy(settings, &policy);
     bench_check(!rf_ok(rf_db_open(&config, &handle->db, &error)) ||
                     !rf_ok(rf_db_add_table(handle->db, &policy)),

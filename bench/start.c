@@ -57,7 +57,7 @@ static void put(struct rf_store *store, uint64_t table, uint64_t key)
                                 .key = rf_slice((const uint8_t *)&key, sizeof(key)),
                                 .value = rf_slice(value, value_bytes)};
     struct rf_store_op   op = {
-          .kind = RF_STORE_APPLY, .table = table, .token = rf_hash64(row.key, table)};
+        .kind = RF_STORE_APPLY, .table = table, .token = rf_hash64(row.key, table)};
     for (size_t i = 0; i < value_bytes; i += 8) {
         memcpy(value + i, &(uint64_t){key * (i + 1)}, 8);
     }

@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#define AT(field) (uint32_t) offsetof(struct rf_hook_config, field)
+#define AT(field) (uint32_t)offsetof(struct rf_hook_config, field)
 #define START RF_EFFECT_AT_START
 
 /* path, type, offset, min, max, default, choices, effect, doc */

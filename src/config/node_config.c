@@ -11,7 +11,7 @@
 #include "config/regions_config.h"
 
 #define VALUE_RATE (8 << 20) /* bytes per second that replicas store at least */
-#define AT(field) (uint32_t) offsetof(struct rf_node_config, field)
+#define AT(field) (uint32_t)offsetof(struct rf_node_config, field)
 #define DAY_MS INT64_C(86400000)
 #define GIB (INT64_C(1) << 30)
 #define START RF_EFFECT_AT_START

@@ -11,7 +11,7 @@ struct written {
     const struct rf_tree *done;
 };
 
-#define AT(field) (uint32_t) offsetof(struct written, field)
+#define AT(field) (uint32_t)offsetof(struct written, field)
 #define START RF_EFFECT_AT_START
 
 /* path, type, offset, min, max, default, choices, effect, doc */

@@ -13,7 +13,7 @@
 #include "config/storage_config.h"
 #include "config/tree_text.h"
 
-#define AT(field) (uint32_t) offsetof(struct rf_table_config, field)
+#define AT(field) (uint32_t)offsetof(struct rf_table_config, field)
 #define DAY_MS INT64_C(86400000)
 #define GIB (INT64_C(1) << 30)
 #define START RF_EFFECT_AT_START

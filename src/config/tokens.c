@@ -49,7 +49,7 @@ struct file_config {
     const struct rf_tree *tokens, *roles;
 };
 
-#define AT(field) (uint32_t) offsetof(struct token_config, field)
+#define AT(field) (uint32_t)offsetof(struct token_config, field)
 
 /* path, type, offset, min, max, default, choices, effect, doc */
 static const struct rf_setting file_settings[] = {
@@ -60,7 +60,7 @@ static const struct rf_setting file_settings[] = {
     {"roles", RF_SET_SUBTREE, (uint32_t)offsetof(struct file_config, roles), 0, 0, "", NULL,
      RF_EFFECT_LIVE, "name of each role: {tables, prefixes, allow}"},
 };
-#define ROLE(field) (uint32_t) offsetof(struct role_config, field)
+#define ROLE(field) (uint32_t)offsetof(struct role_config, field)
 static const struct rf_setting role_settings[] = {
     {"tables", RF_SET_SUBTREE, ROLE(tables), 0, 0, NULL, NULL, RF_EFFECT_LIVE,
      "names of tables, also as user_*"},

@@ -279,8 +279,8 @@ struct rf_reply {
                                       the plugin's reason; PRECONDITION_FAILED: value = the completions that other tries have left */
     struct rf_version dot; /* writes to tables with siblings: the name of the client's write */
     uint64_t
-                     next; /* listing: the next step begins at this token, behind row.key; row.value: encoded rows, all living */
-    enum rf_page_end end;  /* listing */
+        next; /* listing: the next step begins at this token, behind row.key; row.value: encoded rows, all living */
+    enum rf_page_end end; /* listing */
     /* A listing or a restore has failed: some of the nodes whose answers it lacks, or 0, and their enum rf_store_status. */
     uint8_t  lacking_status[RF_LACKING_MAX];
     uint64_t lacking[RF_LACKING_MAX];

@@ -207,10 +207,10 @@ static bool make_write(const struct rf_client_op *first, const struct fold *fold
 {
     const struct rf_folded *item = &fold->item;
     struct rf_client_op     op = {
-            .kind = item->exists && item->has_changed ? RF_CLIENT_PUT : RF_CLIENT_DELETE,
-            .table = first->table,
-            .row.value = item->exists && item->has_changed ? item->value : rf_slice(NULL, 0),
-            .expiry_ms = item->expiry_ms == 0 ? RF_NEVER_EXPIRES : item->expiry_ms};
+        .kind = item->exists && item->has_changed ? RF_CLIENT_PUT : RF_CLIENT_DELETE,
+        .table = first->table,
+        .row.value = item->exists && item->has_changed ? item->value : rf_slice(NULL, 0),
+        .expiry_ms = item->expiry_ms == 0 ? RF_NEVER_EXPIRES : item->expiry_ms};
     struct rf_buf bytes = {.failed = fold->drafts.failed};
     op = fold->write != NULL ? *fold->write : op;
     rf_blob_begin(&bytes);

@@ -166,11 +166,11 @@ static void list_numbers(struct rf_instance_state *state, uint64_t *ret_numbers[
 {
     struct rf_row_stats *stats = &state->stats;
     uint64_t *const      numbers[N_NUMBERS] = {
-             &state->node,         &state->table,        &state->instance,     &state->batch,
-             &state->bound,        &state->swept_ms,     &state->swept_layout, &state->unlisted_hlc,
-             &stats->rows,         &stats->bytes,        &stats->crc_sum,      &stats->dead,
-             &stats->expiring,     &stats->min_dead_hlc, &stats->max_dead_hlc, &stats->min_expiry_ms,
-             &stats->max_expiry_ms};
+        &state->node,         &state->table,        &state->instance,     &state->batch,
+        &state->bound,        &state->swept_ms,     &state->swept_layout, &state->unlisted_hlc,
+        &stats->rows,         &stats->bytes,        &stats->crc_sum,      &stats->dead,
+        &stats->expiring,     &stats->min_dead_hlc, &stats->max_dead_hlc, &stats->min_expiry_ms,
+        &stats->max_expiry_ms};
     memcpy((void *)ret_numbers, (const void *)numbers, sizeof(numbers));
 }
 
@@ -267,9 +267,9 @@ struct rf_result rf_piece_open(struct rf_slice key, struct rf_slice value,
 {
     struct rf_reader reader = rf_reader(value);
     bool             valid = key.size == RF_PIECE_KEY_SIZE && key.data[0] == OF_INSTANCE &&
-                 unseal(&reader, rf_crc32c(0, key));
-    struct rf_slice names = reader.rest;
-    struct rf_slice before = {0};
+                             unseal(&reader, rf_crc32c(0, key));
+    struct rf_slice  names = reader.rest;
+    struct rf_slice  before = {0};
     while (valid && reader.rest.size != 0) {
         struct rf_slice name = rf_get_slice16(&reader);
         valid = is_row_key(name) && rf_slice_cmp(before, name) < 0;

@@ -322,7 +322,7 @@ bool rf_bundle_add(struct rf_bundle *bundle, const struct rf_message *message)
 {
     const struct rf_message *first = bundle->messages[0];
     size_t                   size = entry_size(message);
-    bool                     alike = message->kind == first->kind && message->mode == first->mode &&
+    bool alike = message->kind == first->kind && message->mode == first->mode &&
                  message->table == first->table && message->layout == first->layout &&
                  message->budget_ms == first->budget_ms && message->sent_ms == first->sent_ms &&
                  message->is_optional == first->is_optional &&

@@ -82,7 +82,7 @@ static inline bool rf_message_is_answer(enum rf_message_kind kind)
 /* What only listings of tables with key groups ask for. */
 struct rf_list_order {
     bool
-         ranged; /* the keys of one token between two bounds; the second bound stands in place of the prefix */
+        ranged; /* the keys of one token between two bounds; the second bound stands in place of the prefix */
     bool with_key; /* the row of row.key counts, too */
     bool reverse;  /* with `ranged`: from the last key to the first */
 };
@@ -123,14 +123,14 @@ struct rf_message {
     bool
         digest; /* READ: a digest is enough; READ_ACK: the row is without its value. LIST, LIST_ACK: the same for summaries */
     bool
-                    watched; /* READ, LIST: notify the requester when the key, or one with the prefix `context`, is written next */
+        watched; /* READ, LIST: notify the requester when the key, or one with the prefix `context`, is written next */
     bool            sees_all, as_former_owner; /* UPDATE: see struct rf_update_op */
     struct rf_slice context; /* UPDATE: what the client has seen; LIST: a prefix; LIST_ACK: a key */
     /* LIST: see struct rf_scan_op. row.key: go on behind it, may be empty */
     uint32_t partition, n_partitions, max_bytes;
     uint64_t token_last;
     uint64_t
-         token; /* LIST: the first one; LIST_ACK, with `more`: go on at this one, behind the key `context`; CHANGED: of the key */
+        token; /* LIST: the first one; LIST_ACK, with `more`: go on at this one, behind the key `context`; CHANGED: of the key */
     bool more;
     struct rf_list_order
         order; /* LIST. Of a range, row.key is the lower bound and `context` the upper one */

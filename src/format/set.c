@@ -314,7 +314,7 @@ static void join_values(struct join *join)
         bool                 from_a = order < 0 || (order == 0 && join->latest >= 0);
         struct rf_set_value  value = rf_set_value_at(from_a ? join->a : join->b, from_a ? i : j);
         const struct rf_set *other = from_a ? join->b : join->a;
-        bool                 unseen = order == 0 ||
+        bool unseen = order == 0 ||
                       (value.dot.writer == 0 ? (from_a ? join->latest > 0 : join->latest < 0)
                                              : seen_of(other, value.dot.writer) < value.dot.hlc);
         bool stays = unseen && value.dot.hlc >= join->replaced;
@@ -337,12 +337,12 @@ static struct rf_result join_sets(const struct rf_row *a, const struct rf_row *b
     struct rf_row latest_a = latest_of(&set_a), latest_b = latest_of(&set_b);
     int           latest = rf_row_compare(&latest_a, &latest_b);
     struct join   join = {
-          .a = &set_a,
-          .b = &set_b,
-          .latest = latest,
-          .replaced = latest >= 0 ? latest_a.version.hlc : latest_b.version.hlc,
-          .is_a = is_set(a) && latest >= 0,
-          .is_b = is_set(b) && latest <= 0,
+        .a = &set_a,
+        .b = &set_b,
+        .latest = latest,
+        .replaced = latest >= 0 ? latest_a.version.hlc : latest_b.version.hlc,
+        .is_a = is_set(a) && latest >= 0,
+        .is_b = is_set(b) && latest <= 0,
     };
     join_seen(&join);
     join_values(&join);

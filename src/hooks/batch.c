@@ -146,7 +146,7 @@ void rf_batch_add(void *argument, const struct rf_log_entry *entry)
     struct rf_batch     *batch = argument;
     const struct rf_row *row = &entry->record->row;
     struct rf_change     change = {
-            .position = entry->seq, .log = entry->log, .value_size = sizeof(struct rf_value)};
+        .position = entry->seq, .log = entry->log, .value_size = sizeof(struct rf_value)};
     if (entry->gap) {
         rf_batch_add_gap(batch, entry->log, entry->seq);
     }

@@ -50,15 +50,15 @@ struct rf_conn {
     bool                            handshaken, first_seen, dirty, paused, stopped;
     bool                            closing, close_after_flush, closed;
     bool                            linger, lingering;
-    bool                            gathers; /* rf_conn_gather */
-    bool                            ended;   /* the other side sends no more */
-    uint8_t         hello[HELLO_HEADER];     /* the first bytes from the other side … */
-    uint8_t         n_hello;                 /* … as far as they have come */
-    uv_shutdown_t   shutdown;
-    char            why[256];
-    char            remote[RF_ENDPOINT_TEXT];
-    struct rf_conn *next_dirty;
-    struct rf_dial *dial; /* until rf_conn_confirm */
+    bool                            gathers;             /* rf_conn_gather */
+    bool                            ended;               /* the other side sends no more */
+    uint8_t                         hello[HELLO_HEADER]; /* the first bytes from the other side … */
+    uint8_t                         n_hello;             /* … as far as they have come */
+    uv_shutdown_t                   shutdown;
+    char                            why[256];
+    char                            remote[RF_ENDPOINT_TEXT];
+    struct rf_conn                 *next_dirty;
+    struct rf_dial                 *dial; /* until rf_conn_confirm */
 };
 
 /* Old errors of the thread would be taken for one of the next call. Emptying an empty queue costs ten times as much

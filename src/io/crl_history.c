@@ -42,8 +42,8 @@ static bool is_newer(const X509_CRL *list, const X509_CRL *former)
     ASN1_INTEGER *before = X509_CRL_get_ext_d2i(former, NID_crl_number, NULL, NULL);
     int           order =
         number != NULL && before != NULL
-                      ? ASN1_INTEGER_cmp(number, before)
-                      : ASN1_TIME_compare(X509_CRL_get0_lastUpdate(list), X509_CRL_get0_lastUpdate(former));
+            ? ASN1_INTEGER_cmp(number, before)
+            : ASN1_TIME_compare(X509_CRL_get0_lastUpdate(list), X509_CRL_get0_lastUpdate(former));
     ASN1_INTEGER_free(number);
     ASN1_INTEGER_free(before);
     return order > 0;

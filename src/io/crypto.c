@@ -14,8 +14,8 @@ void rf_sha256(struct rf_slice bytes, uint8_t ret_hash[RF_SHA256])
 {
     SHA256_CTX context;
     bool       done = SHA256_Init(&context) == 1 &&
-                SHA256_Update(&context, bytes.data, bytes.size) == 1 &&
-                SHA256_Final(ret_hash, &context) == 1;
+                      SHA256_Update(&context, bytes.data, bytes.size) == 1 &&
+                      SHA256_Final(ret_hash, &context) == 1;
     rf_assert(done);
 }
 

@@ -70,7 +70,7 @@ static struct rf_result fs_open(void *context, const char *path, unsigned flags,
     }
     struct statfs system;
     bool          in_memory = mode == O_RDONLY && fstatfs(fd, &system) == 0 &&
-                     (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
+                              (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
     *ret_file = (struct rf_file){fd | (in_memory ? IN_MEMORY : 0) |
                                  ((flags & RF_OPEN_UNCACHED) != 0 ? UNCACHED : 0)};
     return rf_result(RF_OK);

@@ -71,9 +71,9 @@ int64_t rf_tls_seconds_left(const struct rf_tls_files *files, const char **ret_f
         for (int p = 0; p < sk_X509_INFO_num(parts); p++) {
             const X509_INFO *part = sk_X509_INFO_value(parts, p);
             int64_t          left_s =
-                part->x509 != NULL ? rf_tls_seconds_until(X509_get0_notAfter(part->x509))
-                         : part->crl != NULL ? rf_tls_seconds_until(X509_CRL_get0_nextUpdate(part->crl))
-                                             : INT64_MAX;
+                part->x509 != NULL  ? rf_tls_seconds_until(X509_get0_notAfter(part->x509))
+                : part->crl != NULL ? rf_tls_seconds_until(X509_CRL_get0_nextUpdate(part->crl))
+                                    : INT64_MAX;
             end_s = any == (left_s > end_s) ? left_s : end_s;
         }
         if (end_s < first_s) {

@@ -18,8 +18,8 @@
 /* A table that operators have defined while the cluster ran, or that a member has as a file. Those that were dropped stay in the map, so that their rows
  * never return, also when a table of the same name is made again. */
 struct rf_map_table {
-    char     name[RF_NAME_MAX + 1];
-    uint32_t incarnation; /* 1 …; a table that is made again after a drop has a higher one */
+    char            name[RF_NAME_MAX + 1];
+    uint32_t        incarnation; /* 1 …; a table that is made again after a drop has a higher one */
     struct rf_blob *text; /* the definition, as in a table file; NULL: the table was dropped */
     /* Its number of copies, quorums or placement change: the definition after the step under way. Else NULL */
     struct rf_blob *next;

@@ -182,7 +182,7 @@ uint64_t rf_ring_fingerprint(struct rf_plugin_use *plugin)
     if (!rf_ok(rf_ring_build(members, NODES, 1, &ring))) {
         return 0;
     }
-    uint16_t *replicas = RF_NEW_ARRAY(uint16_t, (size_t)ring->n_tokens * COPIES);
+    uint16_t *replicas = RF_NEW_ARRAY(uint16_t, (size_t)ring->n_tokens *COPIES);
     if (replicas != NULL && rf_ok(rf_ring_place(ring, plugin, COPIES, replicas))) {
         size_t size = (size_t)ring->n_tokens * COPIES * sizeof(*replicas);
         fingerprint = rf_hash64(rf_slice(replicas, size), 0) | 1;

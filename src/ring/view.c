@@ -128,8 +128,8 @@ static struct columns serving_columns(const struct rf_ring *ring, const struct r
     if (!rf_regions_are_apart(&regions)) {
         return columns_of(&regions, placed, 0, regions.n);
     }
-    uint32_t       wanted = regions.scope == RF_QUORUM_HOME ? regions.home
-                                                            : rf_regions_find(&regions, ring->own_region);
+    uint32_t wanted = regions.scope == RF_QUORUM_HOME ? regions.home
+                                                      : rf_regions_find(&regions, ring->own_region);
     struct columns columns = columns_of(&regions, placed, wanted, wanted + 1);
     for (uint32_t r = 0; r < regions.n && columns.n == 0; r++) {
         columns = columns_of(&regions, placed, r, r + 1);
@@ -254,7 +254,7 @@ static struct rf_result place_region(const struct rf_ring *ring, const struct rf
     if (side == ring && columns.n == placed->n) {
         return rf_ring_place(ring, placement, columns.copies, placed->rows);
     }
-    uint16_t *rows = RF_NEW_ARRAY(uint16_t, (size_t)side->n_tokens * columns.n);
+    uint16_t *rows = RF_NEW_ARRAY(uint16_t, (size_t)side->n_tokens *columns.n);
     if (rows == NULL) {
         return rf_result(RF_NO_MEMORY);
     }

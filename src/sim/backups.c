@@ -76,7 +76,7 @@ static void check_key(struct rf_sim *sim, uint32_t key, const struct rf_row *row
 {
     struct rf_sim_backup *backup = &sim->backup;
     struct rf_sim_op      read = {
-             .key = key, .node = backup->listing.node, .start_us = backup->start_us};
+        .key = key, .node = backup->listing.node, .start_us = backup->start_us};
     if (backup->listing.listed[key]) {
         rf_sim_violation(sim, "key %u: a backup has it twice", key);
     }

@@ -25,7 +25,7 @@ static void check_total(struct rf_sim *sim, const struct rf_sim_op *read, uint64
     for (uint64_t i = 0; i < sim->n_ops; i++) {
         const struct rf_sim_op *op = &sim->ops[i];
         bool                    before = op->known_us != 0 && op->known_us < read->start_us &&
-                      rf_sim_binds(sim, op->node, op->known_us, read->node);
+                                         rf_sim_binds(sim, op->node, op->known_us, read->node);
         if (op->key != read->key) {
             continue;
         }

@@ -228,8 +228,8 @@ void rf_sim_command(struct rf_sim *sim, enum rf_topology_command what, uint64_t 
 {
     struct rf_sim_node *node = &sim->nodes[rf_sim_random(sim, sim->n_nodes)];
     struct rf_event     event = {
-            .as.topology = {
-                .command = what, .node = id, .instead_of = instead_of, .owners_min = OWNERS_MIN}};
+        .as.topology = {
+            .command = what, .node = id, .instead_of = instead_of, .owners_min = OWNERS_MIN}};
     if (node->up) {
         rf_sim_give(sim, node, &event);
     }
@@ -265,9 +265,9 @@ static void define(struct rf_sim *sim, struct rf_sim_node *node, enum rf_topolog
 {
     const struct rf_map *map = rf_control_map(node->control);
     struct rf_event      event = {
-             .as.topology = {.command = how,
-                             .entry = rf_map_entry_make(sim->table.name, text, previous),
-                             .before = rf_map_table_digest(map, sim->table.name)}};
+        .as.topology = {.command = how,
+                        .entry = rf_map_entry_make(sim->table.name, text, previous),
+                        .before = rf_map_table_digest(map, sim->table.name)}};
     rf_assert(event.as.topology.entry.blob != NULL);
     rf_sim_give(sim, node, &event);
 }
@@ -388,7 +388,7 @@ static void plan(struct rf_sim *sim)
     uint64_t dice = rf_sim_random(sim, sim->options.seed % 2 == 0 || sim->options.regions ? 4 : 3);
     if (dice == 0 && new != NULL) {
         rf_sim_command(sim, RF_TOPOLOGY_JOIN, new->id, 0);
-    } else if (dice == 1 && new != NULL && owner != NULL) {
+    } else if (dice == 1 && new != NULL &&owner != NULL) {
         rf_sim_command(sim, RF_TOPOLOGY_REPLACE, new->id, owner->id);
     } else if (dice == 2 && owner != NULL && count_staying(sim) > OWNERS_MIN) {
         rf_sim_command(sim, RF_TOPOLOGY_LEAVE, owner->id, 0);

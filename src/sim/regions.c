@@ -135,7 +135,7 @@ uint64_t rf_sim_wan_delay_us(const struct rf_sim *sim, uint32_t from, uint32_t t
     uint32_t                     a = rf_sim_region(sim, from), b = rf_sim_region(sim, to);
     uint32_t way = (a == self->cut_region ? 1u : 0u) | (b == self->cut_region ? 2u : 0u);
     bool     is_cut = sim->now_us < self->cut_until_us && (way & self->cut_ways) != 0 &&
-                  (a == self->cut_region ? b : a) != self->cut_spares;
+                      (a == self->cut_region ? b : a) != self->cut_spares;
     return a == b ? 0 : is_cut ? UINT64_MAX : self->delay_us;
 }
 

@@ -93,8 +93,8 @@ static void maybe_send_away(struct rf_sim *sim)
     enum rf_sim_scenario   scenario = sim->options.scenario;
     bool                   has_spared = sim->spared != sim->n_nodes;
     bool                   is_wild = scenario == RF_SIM_CHAOS || scenario == RF_SIM_ROT ||
-                   scenario == RF_SIM_TOPOLOGY || scenario == RF_SIM_PURGE;
-    struct rf_sim_node *node =
+                                     scenario == RF_SIM_TOPOLOGY || scenario == RF_SIM_PURGE;
+    struct rf_sim_node    *node =
         &sim->nodes[has_spared ? sim->spared : rf_sim_random(sim, sim->n_nodes)];
     if ((is_wild || has_spared) && node->up && node->epoch != 0 &&
         sim->now_us >= restore->back_us && rf_sim_random(sim, 8) == 0) {

@@ -131,7 +131,7 @@ static uint64_t split_and_heal(struct rf_sim *sim)
 {
     uint32_t n = sim->n_nodes;
     uint64_t deaths = sim->deaths;
-    sim->blocked = RF_NEW_ARRAY(uint8_t, (size_t)n * n);
+    sim->blocked = RF_NEW_ARRAY(uint8_t, (size_t)n *n);
     rf_assert(sim->blocked != NULL);
     for (uint32_t i = 0; i < n * n; i++) {
         sim->blocked[i] = (i / n < n / 2) != (i % n < n / 2);

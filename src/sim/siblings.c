@@ -155,7 +155,7 @@ static void check_missing(struct rf_sim *sim, const struct rf_sim_op *read, uint
 {
     for (uint64_t i = 0; i < sim->n_ops; i++) {
         const struct rf_sim_op *write = &sim->ops[i];
-        bool                    known = write->known_us != 0 && write->known_us < read->start_us &&
+        bool known = write->known_us != 0 && write->known_us < read->start_us &&
                      rf_sim_binds(sim, write->known_by, write->known_us, read->node);
         if (write->key == read->key && known && write->shown_by != number && write->ttl_s == 0 &&
             write->n_replacing == 0 && !may_be_deleted(sim, write)) {
@@ -410,7 +410,7 @@ void rf_sim_check_entries(struct rf_sim *sim, const struct rf_row *row, uint32_t
     for (uint32_t i = 0; i < set.n_seen; i++) {
         struct rf_set_seen seen = rf_set_seen_at(&set, i);
         struct rf_row      bare = {
-                 .version = {seen.seen, seen.store}, .flags = RF_ROW_TOMBSTONE, .key = row->key};
+            .version = {seen.seen, seen.store}, .flags = RF_ROW_TOMBSTONE, .key = row->key};
         if (rf_sim_is_issued(sim, &bare.version, key)) {
             continue;
         }

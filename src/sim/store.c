@@ -603,7 +603,7 @@ enum rf_store_status rf_sim_store_get(struct rf_sim_store *store, uint64_t table
     }
     struct rf_store_done done = {0};
     struct rf_store_op   op = {
-          .kind = RF_STORE_READ, .table = table, .token = token, .as.read.key = key};
+        .kind = RF_STORE_READ, .table = table, .token = token, .as.read.key = key};
     struct rf_store *one = rf_db_store(store->db, shard_of(store, token));
     if (store->engines != NULL && table == store->config.table) {
         return rf_store_peek(one, table, token, key, ret_row);

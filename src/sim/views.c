@@ -104,9 +104,9 @@ static uint32_t region_of(const struct rf_sim *sim, const struct rf_control *con
 
 struct rf_view *rf_sim_view_of(struct rf_sim *sim, const struct rf_control *control)
 {
-    uint64_t region = region_of(sim, control);
-    uint64_t entries = region ^ rf_control_cluster(control) ^ rf_control_set_hash(control) ^
-                       rf_map_digest(rf_control_map(control));
+    uint64_t        region = region_of(sim, control);
+    uint64_t        entries = region ^ rf_control_cluster(control) ^ rf_control_set_hash(control) ^
+                              rf_map_digest(rf_control_map(control));
     struct rf_view *same = find_same(sim, entries);
     if (same != NULL) {
         return same;

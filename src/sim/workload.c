@@ -527,8 +527,8 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
                                                   : (uint32_t)rf_sim_random(sim, sim->n_nodes);
     uint64_t again = sim->clients[client].again;
     bool     is_far = again != 0 &&
-                  rf_sim_scope(sim, sim->ops[again - 1].node) != rf_sim_scope(sim, node) &&
-                  rf_sim_chance(sim, 950000);
+                      rf_sim_scope(sim, sim->ops[again - 1].node) != rf_sim_scope(sim, node) &&
+                      rf_sim_chance(sim, 950000);
     if (!sim->nodes[node].up || node == sim->spared || !is_open(sim, node) || is_far) {
         client_later(sim, client, 1000 + rf_sim_random(sim, 5000));
         return;
@@ -559,8 +559,8 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
     if (sim->options.siblings) {
         kind = rf_sim_sibling_kind(sim, client, kind);
     }
-    bool strong = dice < 85 && sim->options.scenario != RF_SIM_HINTS &&
-                  sim->options.scenario != RF_SIM_REPAIR;
+    bool     strong = dice < 85 && sim->options.scenario != RF_SIM_HINTS &&
+                      sim->options.scenario != RF_SIM_REPAIR;
     uint64_t number = rf_sim_start_op(sim, client, node, kind, choose_key(sim, kind), strong);
     sim->clients[client].op = number;
     if (sim->ops[number - 1].stamp.hlc != 0 && rf_sim_chance(sim, 150000)) {

@@ -140,7 +140,7 @@ struct rf_recovery {
     uint64_t unclean_logs;    /* of shards: did not end in order (a crash) */
     uint64_t torn_ends;       /* those of them that end in an unreadable group */
     bool
-             has_lost_all; /* the directory is from a backup or lacks its log, so all rows were recorded as lost */
+        has_lost_all; /* the directory is from a backup or lacks its log, so all rows were recorded as lost */
     uint64_t memtable_peak; /* most bytes that all memtables took at a time */
 };
 struct rf_recovery rf_db_recovery(const struct rf_db *db);
@@ -298,7 +298,7 @@ struct rf_store_stats {
     uint64_t cannot_say, damaged_blocks;
     uint64_t healed; /* rows that repairs have brought into token ranges with a loss */
     uint64_t
-             memo_reach_ms; /* age of rf_store_stamp_horizon, divided so that the sum of all stores is their mean */
+        memo_reach_ms; /* age of rf_store_stamp_horizon, divided so that the sum of all stores is their mean */
     uint64_t rebuilt_losses; /* that other nodes' rows have ended */
     uint64_t unread_blocks;  /* times that the disk did not give a block to a look-up */
     uint64_t damages;        /* gauge: token intervals in which rows are lost */

@@ -31,9 +31,9 @@ struct rf_result rf_instances_mend(struct rf_db *db, uint32_t partition,
     for (uint32_t i = 0; i < seen.n; i++) {
         struct rf_buf          buf = {0};
         struct rf_engine_about about = {0};
-        struct rf_result       read = seen.numbers[i] < adopt_from
-                                          ? rf_result(RF_NOT_FOUND)
-                                          : read_about(db, partition, seen.numbers[i], &buf, &about);
+        struct rf_result read = seen.numbers[i] < adopt_from
+                                    ? rf_result(RF_NOT_FOUND)
+                                    : read_about(db, partition, seen.numbers[i], &buf, &about);
         rf_buf_fini(&buf);
         RF_TRY(read.rc == RF_NOT_FOUND ? rf_result(RF_OK) : read);
         if (rf_ok(read) && rf_manifest_instance(manifest, about.table) == 0) {
@@ -266,8 +266,8 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
         for (uint32_t i = 0; wanted != NULL && i < part->n_files; i++) {
             const struct rf_data_file *file = part->files[i];
             bool                       stays = file->moved == RF_MOVED_NEVER ||
-                         (rf_moved_is_done(file->moved) && !file->busy &&
-                          rf_volatile_keeps_file(part, &store->place, file));
+                                               (rf_moved_is_done(file->moved) && !file->busy &&
+                                                rf_volatile_keeps_file(part, &store->place, file));
             waiting += stays ? 0 : rf_sst_info(file->sst)->file_size;
         }
         sum->parts++;

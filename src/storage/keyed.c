@@ -64,10 +64,10 @@ static bool raise_ceiling(struct rf_store *store, uint32_t partition, uint64_t h
 {
     struct rf_promised *self = &store->promised[partition];
     struct rf_store_op  put = {
-         .kind = RF_STORE_APPLY,
-         .table = RF_TABLE_META,
-         .token = partition,
-         .as.apply.row = {.version = {hlc, 1}, .key = rf_slice_str(CEILING_KEY)}};
+        .kind = RF_STORE_APPLY,
+        .table = RF_TABLE_META,
+        .token = partition,
+        .as.apply.row = {.version = {hlc, 1}, .key = rf_slice_str(CEILING_KEY)}};
     struct rf_store_table *table = rf_tables_find(&store->tables, RF_TABLE_META);
     uint64_t               seq = 0;
     rf_assert(hlc > self->ceiling.hlc);
@@ -229,8 +229,8 @@ static uint64_t lost_with_engine(const struct rf_store *store, const struct rf_s
     const struct rf_row         *found = &row->search.best;
     uint64_t                     lost =
         rf_policy_may_have_siblings(&table->policy)
-                                ? 0
-                                : rf_volatile_loss_hlc(store, rf_table_part(&store->tables, table, op->token));
+            ? 0
+            : rf_volatile_loss_hlc(store, rf_table_part(&store->tables, table, op->token));
     /* An older dead row proves nothing, because it was in a file. */
     return rf_row_exists(found) && (!rf_row_is_valueless(found) || found->version.hlc > lost)
                ? 0

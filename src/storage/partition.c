@@ -168,7 +168,7 @@ static struct rf_result open_file(struct rf_db *db, uint32_t partition, const st
     rf_manifest_sst_path(&part->partition->manifest, edit->file, path);
     struct rf_result opened = rf_sst_open(db->home.config.fs, path, edit->file, &sst);
     bool             fits = rf_ok(opened) && rf_sst_info(sst)->table == edit->table &&
-                rf_sst_info(sst)->partition == partition;
+                            rf_sst_info(sst)->partition == partition;
     if (opened.rc == RF_CORRUPT || opened.rc == RF_TRUNCATED || opened.rc == RF_NOT_FOUND ||
         opened.rc == RF_IO_ERROR || (rf_ok(opened) && !fits)) {
         rf_sst_close(sst);

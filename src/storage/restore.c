@@ -287,12 +287,12 @@ static struct rf_result end_dir(struct work *work)
     const struct rf_snapshot_manifest *manifest = &work->sources[0].manifest;
     struct rf_fs                       fs = work->restore->fs;
     struct rf_identity                 identity = {
-                        .node = manifest->node,
-                        .generation = work->out->generation,
-                        .cluster = manifest->cluster,
-                        .log_secret = manifest->secret,
-                        .n_partitions = manifest->n_partitions,
-                        .doubt = !work->restore->whole_cluster,
+        .node = manifest->node,
+        .generation = work->out->generation,
+        .cluster = manifest->cluster,
+        .log_secret = manifest->secret,
+        .n_partitions = manifest->n_partitions,
+        .doubt = !work->restore->whole_cluster,
     };
     RF_TRY(write_settings(work));
     RF_TRY(fs.ops->sync_dir(fs.context, work->restore->dir)); /* the partitions' names */

@@ -28,7 +28,7 @@ static int is_bad(int fd, off_t offset)
 ssize_t pread(int fd, void *to, size_t size, off_t offset)
 {
     ssize_t (*real)(int, void *, size_t, off_t) =
-        (ssize_t(*)(int, void *, size_t, off_t))dlsym(RTLD_NEXT, "pread");
+        (ssize_t (*)(int, void *, size_t, off_t))dlsym(RTLD_NEXT, "pread");
     if (is_bad(fd, offset)) {
         errno = EIO;
         return -1;
@@ -40,7 +40,7 @@ ssize_t pread(int fd, void *to, size_t size, off_t offset)
 ssize_t preadv2(int fd, const struct iovec *parts, int n, off_t offset, int flags)
 {
     ssize_t (*real)(int, const struct iovec *, int, off_t, int) =
-        (ssize_t(*)(int, const struct iovec *, int, off_t, int))dlsym(RTLD_NEXT, "preadv2");
+        (ssize_t (*)(int, const struct iovec *, int, off_t, int))dlsym(RTLD_NEXT, "preadv2");
     if (is_bad(fd, offset)) {
         errno = EAGAIN;
         return -1;

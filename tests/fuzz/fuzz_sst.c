@@ -38,7 +38,7 @@ static void repair_old(struct rf_buf *bytes, uint8_t *footer, uint64_t index, ui
 {
     const uint8_t *entries = bytes->data + index + RF_SST_BLOCK_HEADER;
     uint64_t       n = (index_size - RF_SST_BLOCK_HEADER) * RF_SST_GROUP /
-                 (RF_SST_GROUP * RF_SST_OLD_ENTRY + 8); /* a group has 8 bytes besides */
+                       (RF_SST_GROUP * RF_SST_OLD_ENTRY + 8); /* a group has 8 bytes besides */
     rf_store_le(footer + 152, n, 8);
     for (uint64_t i = 0; i < n; i++) {
         uint64_t offset = rf_sst_old_entry_get(entries + i * RF_SST_OLD_ENTRY).offset;

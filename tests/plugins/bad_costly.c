@@ -11,8 +11,7 @@ uint64_t work(uint64_t x); /* a test times it */
 #ifndef __clang__
 __attribute__((optimize("O2")))
 #endif
-uint64_t
-work(uint64_t x)
+uint64_t work(uint64_t x)
 {
     for (uint32_t i = 0; i < STEPS; i++) {
         x = x * x + 1;

@@ -243,7 +243,7 @@ static int append_by_stdio(struct instance *self, struct rf_bytes bytes)
     }
     bool good = fwrite(bytes.data, bytes.size, 1, file) == 1 &&
                 (has(self, "no-fflush") || fflush(file) == 0) && fsync(fileno(file)) == 0;
-    int rc = good ? 0 : errno;
+    int  rc = good ? 0 : errno;
     fclose(file);
     return rc;
 }

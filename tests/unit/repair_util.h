@@ -339,8 +339,8 @@ static inline void do_store(struct bench *bench, uint32_t node, const struct rf_
     } else if (op->kind == RF_STORE_SCAN) { /* there are no hints */
         uint32_t span = 0;
         bool     found = op->table == RF_TABLE_IDEMPOTENCY && store->record.key.size != 0 &&
-                     is_in(op->as.scan.spans, RECORD_TOKEN, &span) &&
-                     RECORD_TOKEN % CONTROL_PARTITIONS == op->partition;
+                         is_in(op->as.scan.spans, RECORD_TOKEN, &span) &&
+                         RECORD_TOKEN % CONTROL_PARTITIONS == op->partition;
         done.status = found ? RF_STORE_FOUND : RF_STORE_ABSENT;
         store->n_record_scans += found;
         if (found) {

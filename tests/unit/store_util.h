@@ -158,7 +158,7 @@ static inline struct rf_store_done read_key(struct rf_store *store, uint64_t tab
     struct rf_store_done done;
     struct rf_row        row = {.key = key};
     struct rf_store_op   op = {
-          .kind = RF_STORE_READ, .tag = 2, .table = table, .token = rf_hash64(key, 0)};
+        .kind = RF_STORE_READ, .tag = 2, .table = table, .token = rf_hash64(key, 0)};
     set_row(&op, &row);
     if (rf_lsm_ops.submit(store, &op, &done).rc == RF_PENDING) {
         done = finish_one(store);

@@ -142,7 +142,7 @@ static int run_table_stats(struct rf_cli *cli)
     json_t       *root = NULL, *value = NULL;
     const char   *name = NULL;
     int           code = rf_cli_ask_to_print(
-                  cli, "GET", make_path(&path, "/admin/v1/tables/", cli->words[0], "/stats"), &root);
+        cli, "GET", make_path(&path, "/admin/v1/tables/", cli->words[0], "/stats"), &root);
     json_object_foreach (root, name, value) {
         if (json_is_object(value)) {
             print_section(name, value);
@@ -350,8 +350,8 @@ static int run_compaction_cancel(struct rf_cli *cli)
 {
     struct rf_buf path = {0};
     json_t       *job = NULL;
-    int           code = rf_cli_ask_to_print(cli, "DELETE",
-                                             make_path(&path, COMPACTIONS "/", cli->words[0], ""), &job);
+    int code = rf_cli_ask_to_print(cli, "DELETE",
+                                   make_path(&path, COMPACTIONS "/", cli->words[0], ""), &job);
     if (job != NULL) {
         print_compaction(stdout, job);
     }

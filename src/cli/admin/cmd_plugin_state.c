@@ -191,8 +191,8 @@ static int run_plugin_enable(struct rf_cli *cli)
     rf_target_add(&target, "/admin/v1/plugins/enable?plugin=", cli->words[0]);
     rf_target_add(&target, "&table=", options.table);
     rf_buf_append(&target, "", 1);
-    int        code = target.failed ? RF_EXIT_FAILED
-                                    : rf_cli_ask_to_print(cli, "POST", (const char *)target.data, &root);
+    int code = target.failed ? RF_EXIT_FAILED
+                             : rf_cli_ask_to_print(cli, "POST", (const char *)target.data, &root);
     json_int_t n = rf_cli_integer(root, "enabled");
     if (n != 0) {
         printf("%s is enabled again for %lld table%s of this node\n", cli->words[0], n,

@@ -240,7 +240,7 @@ struct rf_result rf_placement_report(const struct rf_ring *ring, const uint16_t 
     struct reporting self = {
         .ring = ring, .replicas = replicas, .copies = copies, .quorum = quorum};
     self.members = RF_NEW_ARRAY(struct member, ring->n_members);
-    self.positions = RF_NEW_ARRAY(uint32_t, (size_t)ring->n_tokens * copies);
+    self.positions = RF_NEW_ARRAY(uint32_t, (size_t)ring->n_tokens *copies);
     self.owners = RF_NEW_ARRAY(uint16_t, ring->n_owners);
     bool has_memory = self.members != NULL && self.positions != NULL && self.owners != NULL;
     if (has_memory) {

@@ -21,7 +21,7 @@ static void write_value(const struct rf_setting *row, const struct rf_table_conf
     } else if (row->type == RF_SET_BOOL) {
         rf_buf_append_str(text, *(const bool *)value ? "true" : "false");
     } else if (row->type == RF_SET_INT || row->type == RF_SET_VERSION) {
-        rf_buf_append_u64(text, (uint64_t) * (const int64_t *)value);
+        rf_buf_append_u64(text, (uint64_t)*(const int64_t *)value);
     } else {
         bool set =
             row->type != RF_SET_SUBTREE && rf_setting_format(row, *(const int64_t *)value, word);

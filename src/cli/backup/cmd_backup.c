@@ -38,8 +38,8 @@ static bool take_share(const char *value)
     const char *slash = strchr(value, '/');
     uint64_t    share = 0, shares = 0;
     bool        good = slash != NULL &&
-                rf_slice_number(rf_slice(value, (size_t)(slash - value)), &share) &&
-                rf_slice_number(rf_slice_str(slash + 1), &shares);
+                       rf_slice_number(rf_slice(value, (size_t)(slash - value)), &share) &&
+                       rf_slice_number(rf_slice_str(slash + 1), &shares);
     options.share = (long)share;
     options.shares = (long)shares;
     return good && share >= 1 && share <= shares && shares <= 256;

@@ -250,11 +250,11 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
     char *text = made ? json_dumps(catalog, JSON_COMPACT) : NULL;
     bool  good =
         text == NULL ? RF_FAIL_NO_MEMORY(&worker->error)
-         : !rf_json_fits(rf_slice_str(text))
-             ? RF_FAIL(&worker->error, RF_TOO_LARGE,
-                       "the catalog " RF_JSON_TOO_LARGE
-                       ": back up fewer tables at a time, with --table")
-             : rf_object_put(&worker->repository, rf_slice_str(text), ret_ref, &worker->error);
+        : !rf_json_fits(rf_slice_str(text))
+            ? RF_FAIL(&worker->error, RF_TOO_LARGE,
+                      "the catalog " RF_JSON_TOO_LARGE
+                      ": back up fewer tables at a time, with --table")
+            : rf_object_put(&worker->repository, rf_slice_str(text), ret_ref, &worker->error);
     free(text);
     json_decref(catalog);
     return good;
@@ -266,12 +266,12 @@ static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, bool i
                       json_t *manifest)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    int                             format = is_degraded ? RF_BACKUP_FORMAT_DEGRADED
-                                             : options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT
-                                                                                            : worker->repository.format;
-    json_t                         *scope = json_pack("{sisIsbso*}", "format", format, "sequence",
-                                                      (json_int_t)rf_document_sequence(checkpoint), "selected",
-                                                      options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL);
+    int     format = is_degraded                                    ? RF_BACKUP_FORMAT_DEGRADED
+                     : options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT
+                                                                    : worker->repository.format;
+    json_t *scope = json_pack("{sisIsbso*}", "format", format, "sequence",
+                              (json_int_t)rf_document_sequence(checkpoint), "selected",
+                              options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL);
     return json_object_update_new(manifest, scope) == 0 || RF_FAIL_NO_MEMORY(&worker->error);
 }
 
@@ -293,7 +293,7 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
     count_upload(worker, checkpoint);
     uint64_t uploaded = rf_member_u64(checkpoint, "uploaded_bytes") +
                         rf_member_u64(checkpoint, "uploaded_by_others");
-    json_t *manifest = json_pack(
+    json_t  *manifest = json_pack(
         "{sssssssIsIsIsIsIsIsIsIso}", "name", rf_cli_text(checkpoint, "name"), "cluster",
         rf_cli_text(checkpoint, "cluster"), "cluster_id", rf_cli_text(checkpoint, "cluster_id"),
         "started_ms", (json_int_t)rf_member_u64(checkpoint, "started_ms"), "ended_ms",

@@ -120,7 +120,7 @@ static bool fill_slice(struct rf_worker *worker, void *user, size_t i)
     const struct rf_backup_options *options = worker->pool->options;
     struct filling                 *filling = user;
     struct batch                    batch = {
-                           .worker = worker, .filling = filling, .target = &filling->targets[i / filling->n_slices]};
+        .worker = worker, .filling = filling, .target = &filling->targets[i / filling->n_slices]};
     struct rf_index index = {0};
     struct rf_ref   ref = rf_catalog_index(batch.target->table, i % filling->n_slices);
     if (i % (size_t)options->shares != (size_t)options->share - 1) {

@@ -237,9 +237,9 @@ static bool add_targets(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
     const struct rf_backup_options *options = worker->pool->options;
     json_t                         *tables = json_object_get(plan->catalog, "tables");
-    json_t                         *given = options->definition == NULL
-                                                ? json_object()
-                                                : rf_definitions_load(options->definition, &worker->error);
+    json_t *given = options->definition == NULL
+                        ? json_object()
+                        : rf_definitions_load(options->definition, &worker->error);
     plan->targets = RF_NEW_ARRAY(struct rf_target, json_array_size(tables) + 1);
     bool good = given != NULL && (plan->targets != NULL || RF_FAIL_NO_MEMORY(&worker->error));
     for (size_t t = 0; good && t < json_array_size(tables); t++) {

@@ -77,7 +77,7 @@ bool rf_pool_time_to_save(struct rf_pool *pool)
     uint64_t now_us = rf_clock_now().mono_us;
     uint64_t since_us = now_us - pool->saved_us;
     bool     due = since_us >= 60 * SECOND_US ||
-               (since_us >= SECOND_US && since_us >= (now_us - pool->began_us) / 10);
+                   (since_us >= SECOND_US && since_us >= (now_us - pool->began_us) / 10);
     pool->saved_us = due ? now_us : pool->saved_us;
     pthread_mutex_unlock(&pool->own_lock);
     return due;

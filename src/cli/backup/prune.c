@@ -33,8 +33,8 @@ static bool owner_of(const char *name, uint64_t *ret_owner)
 {
     uint8_t owner[RF_OWNER], hash[RF_SHA256];
     bool    ours = strlen(name) >= OWNER_FOLDER + 2 * RF_SHA256 && name[OWNER_FOLDER - 1] == '/' &&
-                rf_hex_read(name + strlen(RF_DATA), RF_OWNER, owner) &&
-                rf_hex_read(name + OWNER_FOLDER, RF_SHA256, hash);
+                   rf_hex_read(name + strlen(RF_DATA), RF_OWNER, owner) &&
+                   rf_hex_read(name + OWNER_FOLDER, RF_SHA256, hash);
     *ret_owner = ours ? rf_hash64(rf_slice(owner, RF_OWNER), 0) : 0;
     return ours;
 }
@@ -163,7 +163,7 @@ static bool mark(struct pruning *pruning, const json_t *manifests, const json_t 
     for (size_t i = 0; good && i < json_array_size(checkpoints); i++) {
         json_t *checkpoint = json_array_get(checkpoints, i);
         bool    stays = rf_member_u64(checkpoint, "saved_ms") + ABANDONED_MS > now_ms &&
-                     rf_find_named(manifests, rf_cli_text(checkpoint, "name")) == NULL;
+                        rf_find_named(manifests, rf_cli_text(checkpoint, "name")) == NULL;
         rf_document_name(RF_CHECKPOINTS, checkpoint, name);
         good = stays ? keep_unfinished(pruning, checkpoint) : doom(pruning, name);
     }

@@ -70,8 +70,8 @@ bool rf_ref_of_json(const json_t *text, struct rf_ref *ret_ref)
     }
     const char *owner = name + strlen(RF_DATA);
     bool        good = rf_hex_read(owner, RF_OWNER, ret_ref->owner) &&
-                rf_hex_read(owner + 2 * RF_OWNER + 1, RF_SHA256, ret_ref->hash) &&
-                rf_slice_number(rf_slice_str(name + NAME_SIZE + 1), &size);
+                       rf_hex_read(owner + 2 * RF_OWNER + 1, RF_SHA256, ret_ref->hash) &&
+                       rf_slice_number(rf_slice_str(name + NAME_SIZE + 1), &size);
     rf_store_le(ret_ref->size, size, 4);
     return good && size != 0 && size <= RF_OBJECT_MAX;
 }
@@ -254,9 +254,9 @@ bool rf_document_put(struct rf_repository *repository, const char *name, json_t 
     char *text = made ? json_dumps(stored, JSON_COMPACT) : NULL;
     bool  put =
         text == NULL ? RF_FAIL_NO_MEMORY(error)
-         : !rf_json_fits(rf_slice_str(text))
-             ? RF_FAIL(error, RF_TOO_LARGE, "%s " RF_JSON_TOO_LARGE, name)
-             : repository->bucket->ops->put(repository->bucket, name, rf_slice_str(text), error);
+        : !rf_json_fits(rf_slice_str(text))
+            ? RF_FAIL(error, RF_TOO_LARGE, "%s " RF_JSON_TOO_LARGE, name)
+            : repository->bucket->ops->put(repository->bucket, name, rf_slice_str(text), error);
     free(text);
     json_decref(stored);
     return put;
@@ -360,7 +360,7 @@ bool rf_repository_begins_at(struct rf_repository *repository, const char *name)
     }
     json_t *document = json_loadb((const char *)stored->data, stored->size, 0, NULL);
     bool    is_descriptor = json_object_get(document, "encryption") != NULL &&
-                         json_object_get(document, "name") == NULL;
+                            json_object_get(document, "name") == NULL;
     json_decref(document);
     return is_descriptor;
 }
@@ -399,7 +399,7 @@ static bool create(struct rf_repository *repository, const struct rf_secret *sec
                                                                  "key_id", repository->key.id)
                                                      : json_pack("{ss}", "encryption", "none");
     enum rf_rc rc = bucket->ops->get(bucket, DESCRIPTOR, &repository->stored, error);
-    bool       good = rc == RF_OK ||
+    bool good = rc == RF_OK ||
                 (rc == RF_NOT_FOUND && rf_document_put(repository, DESCRIPTOR, descriptor, error));
     json_decref(descriptor);
     repository->key = (struct rf_key){0};

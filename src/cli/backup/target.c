@@ -43,7 +43,7 @@ bool rf_target_look(struct rf_worker *worker, struct rf_target *target)
     }
     json_t *table = rf_ask_answer(worker);
     bool    restoring = json_object_get(table, "restoring") != NULL;
-    bool    good = table != NULL &&
+    bool good = table != NULL &&
                 (!restoring ||
                  rf_definition_parse(rf_cli_text(table, "definition"), &present, &worker->error));
     target->incarnation = rf_member_u64(table, "incarnation");

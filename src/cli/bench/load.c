@@ -108,8 +108,8 @@ static struct rf_load_request choose_request(struct load_thread *thread)
     struct load                 *load = thread->load;
     const struct rf_load_config *config = load->config;
     struct rf_load_request       request = {
-              .random = rf_rng_next(&thread->rng),
-              .put = rf_rng_below(&thread->rng, 100) < config->put_percent,
+        .random = rf_rng_next(&thread->rng),
+        .put = rf_rng_below(&thread->rng, 100) < config->put_percent,
     };
     switch (config->keys) {
     case RF_LOAD_SEQUENTIAL:
@@ -294,8 +294,8 @@ static size_t on_data(struct rf_conn *io, struct rf_slice bytes)
     while (conn->n != 0 && used < bytes.size) {
         enum rf_load_answer kind = RF_LOAD_DONE;
         char                why[256] = "";
-        size_t              size = protocol->answer(protocol->context,
-                                                    rf_slice(bytes.data + used, bytes.size - used), &kind, why);
+        size_t size = protocol->answer(protocol->context,
+                                       rf_slice(bytes.data + used, bytes.size - used), &kind, why);
         if (size == SIZE_MAX) {
             rf_conn_close(io, why);
             return bytes.size;

@@ -49,7 +49,7 @@ struct rf_load_config {
     const char *addresses[RF_LOAD_ADDRESSES_MAX]; /* "host:port" */
     uint32_t    n_addresses;
     bool        plain; /* no TLS */
-    const char               *
+    const char *
         ca; /* PEM file of the authority, NULL: those of the system. The certificate of every host is checked */
     uint32_t          threads, connections, pipeline;
     uint64_t          run_us;   /* duration of the run; 0: until `requests` are sent */

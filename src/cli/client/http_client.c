@@ -295,8 +295,8 @@ static void explain(const struct rf_http_exchange *exchange, CURLcode code, stru
     const char *detail = exchange->error[0] != 0 ? exchange->error : curl_easy_strerror(code);
     long        os_errno = 0;
     bool        tls = code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION ||
-               strstr(detail, "alert") != NULL;
-    bool proxied = !is_loopback(client->address) && is_proxy_set();
+                      strstr(detail, "alert") != NULL;
+    bool        proxied = !is_loopback(client->address) && is_proxy_set();
     curl_easy_getinfo(client->curl, CURLINFO_OS_ERRNO, &os_errno);
     os_errno = exchange->socket_errno != 0 ? exchange->socket_errno : os_errno;
     if (client->socket_path != NULL && code == CURLE_COULDNT_CONNECT && !exchange->result->sent) {

@@ -69,11 +69,11 @@ static bool may_pass(uint16_t status)
 static struct rf_try_verdict judge_problem(const struct rf_node_request *request, uint16_t status,
                                            const json_t *problem, uint32_t patience_s)
 {
-    bool is_early = request->needs_new_table && (status == 404 || status == 409);
-    bool is_out = has_code(problem, RF_STARTING) || has_code(problem, RF_DRAINING) ||
-                  has_code(problem, RF_NODE_LEFT);
-    bool lasts = status == 500 || status == 507 || has_code(problem, RF_PLUGIN_OFF) ||
-                 has_code(problem, RF_TABLE_RESTORING);
+    bool          is_early = request->needs_new_table && (status == 404 || status == 409);
+    bool          is_out = has_code(problem, RF_STARTING) || has_code(problem, RF_DRAINING) ||
+                           has_code(problem, RF_NODE_LEFT);
+    bool          lasts = status == 500 || status == 507 || has_code(problem, RF_PLUGIN_OFF) ||
+                          has_code(problem, RF_TABLE_RESTORING);
     const json_t *retryable = request->is_for_item ? json_object_get(problem, "retryable") : NULL;
     struct rf_try_verdict verdict = {
         .ending = RF_TRY_REFUSED,

@@ -287,8 +287,8 @@ static void probe(const struct rf_cli *route, char ret_name[RF_NAME_MAX + 1])
     struct rf_node_client client;
     struct rf_http_result result = {0};
     struct rf_http_call   call = {.method = "GET", .target = "/admin/v1/status"};
-    bool responds = rf_ok(rf_cli_client(route, route->url_at, PROBE_MS, &client)) &&
-                    rf_ok(rf_http_client_do(&client.http, &call, &result, &client.error));
+    bool        responds = rf_ok(rf_cli_client(route, route->url_at, PROBE_MS, &client)) &&
+                           rf_ok(rf_http_client_do(&client.http, &call, &result, &client.error));
     json_t     *status = responds && result.status == 200 ? rf_cli_parse(&result) : NULL;
     const char *name = json_string_value(json_object_get(status, "node"));
     snprintf(ret_name, RF_NAME_MAX + 1, "%s", name == NULL ? "" : name);

@@ -20,11 +20,11 @@ struct rf_result rf_certs_make(const char *ca_dir, const char *cluster, const ch
     struct rf_authority authority = {0};
     struct rf_subject   subject = {cluster, kind, name, name, "localhost,127.0.0.1,::1"};
     EVP_PKEY           *key = NULL;
-    X509               *leaf = rf_authority_load(&authority, ca_dir)
-                                   ? rf_authority_issue(&authority, &subject, RF_AUTHORITY_DAYS, &key)
-                                   : NULL;
-    bool                made = leaf != NULL && rf_key_save(rf_path("%s", key_path), key) &&
-                rf_certificate_save(rf_path("%s", cert_path), leaf);
+    X509 *leaf = rf_authority_load(&authority, ca_dir)
+                     ? rf_authority_issue(&authority, &subject, RF_AUTHORITY_DAYS, &key)
+                     : NULL;
+    bool  made = leaf != NULL && rf_key_save(rf_path("%s", key_path), key) &&
+                 rf_certificate_save(rf_path("%s", cert_path), leaf);
     X509_free(leaf);
     EVP_PKEY_free(key);
     rf_authority_fini(&authority);

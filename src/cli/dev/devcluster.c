@@ -158,7 +158,7 @@ static bool save_tables(const struct rf_devcluster *dev)
 {
     struct rf_path replication = choose_replication(dev);
     bool           saved = rf_save_directory(rf_path("%s/tables.d", dev->dir)) &&
-                 rf_site_save_table(dev->dir, "default", replication.text, "");
+                           rf_site_save_table(dev->dir, "default", replication.text, "");
     if (!saved || dev->plugin == NULL) {
         return saved;
     }
@@ -295,7 +295,7 @@ bool rf_dev_wipe(const struct rf_devcluster *dev, uint32_t node)
 {
     struct rf_node_file file;
     bool                saved = load_config(dev, node, node, &file) &&
-                 rf_node_file_save(&file, path_of(dev, node, "ringfort.yaml"), "");
+                                rf_node_file_save(&file, path_of(dev, node, "ringfort.yaml"), "");
     rf_document_free(&file.document);
     if (saved) {
         rf_remove_tree(path_of(dev, node, "data").text);
@@ -306,7 +306,7 @@ bool rf_dev_wipe(const struct rf_devcluster *dev, uint32_t node)
 bool rf_dev_is_in(const struct rf_devcluster *dev, uint32_t node, const char *region)
 {
     struct rf_node_file file;
-    bool                is = rf_node_file_open(&file, path_of(dev, node, "ringfort.yaml"), NULL) &&
+    bool is = rf_node_file_open(&file, path_of(dev, node, "ringfort.yaml"), NULL) &&
               strcmp(region_in(&file)[0] == 0 ? RF_MAIN_REGION : region_in(&file), region) == 0;
     rf_document_free(&file.document);
     return is;
@@ -411,7 +411,7 @@ bool rf_dev_start(const struct rf_devcluster *dev, uint32_t node)
     posix_spawnattr_t          attributes;
     sigset_t                   none; /* the caller may have blocked signals */
     sigemptyset(&none);
-    char *argv[] = {(char *)(uintptr_t)dev->server, (char *)(uintptr_t) "--config", config.text,
+    char *argv[] = {(char *)(uintptr_t)dev->server, (char *)(uintptr_t)"--config", config.text,
                     NULL};
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);

@@ -405,7 +405,7 @@ static void add_value(struct import *import, const struct rf_import_item *item,
     long long      ttl_s = one.expires_ms / 1000 - import->cursor.time_s;
     bool           has_expired = one.expires_ms != 0 && ttl_s < 1;
     bool           deletes = item->kind == RF_IMPORT_DELETE ||
-                   (has_expired && import->copy.is_feed && item->siblings.size == 0);
+                             (has_expired && import->copy.is_feed && item->siblings.size == 0);
     if (has_expired && !deletes) {
         import->expired++;
         return;

@@ -93,9 +93,9 @@ int rf_import_copy_mark(struct rf_import_copy *copy, const struct rf_import_item
 /* Appends the feed's key prefix and a NUL. A cursor is "1" followed by the base64 of a JSON object that contains the prefix. */
 static bool read_prefix(struct rf_slice cursor, struct rf_buf *prefix)
 {
-    struct rf_buf object = {0};
-    bool          good = cursor.size > 1 && cursor.data[0] == '1' &&
-                rf_base64_append(rf_slice(cursor.data + 1, cursor.size - 1), &object);
+    struct rf_buf   object = {0};
+    bool            good = cursor.size > 1 && cursor.data[0] == '1' &&
+                           rf_base64_append(rf_slice(cursor.data + 1, cursor.size - 1), &object);
     struct rf_slice member = rf_plain_member(rf_buf_slice(&object), "prefix", NULL);
     good = good && member.size >= 2 && member.data[0] == '"' &&
            rf_base64_append(rf_slice(member.data + 1, member.size - 2), prefix);
@@ -117,12 +117,12 @@ static int delete_unlisted(struct rf_import_copy *copy, struct rf_slice cursor)
     struct rf_buf prefix = {0};
     int           code =
         read_prefix(cursor, &prefix)
-                      ? rf_cli_sift(copy->transfer, copy->table, (const char *)prefix.data, is_listed, copy,
-                                    &copy->n_deleted)
-                      : refuse(
-                            copy,
-                            "--exact deletes nothing: the cursor after the listing does not include its prefix, as a cursor from "
-                                      "`ringfort changes` does");
+            ? rf_cli_sift(copy->transfer, copy->table, (const char *)prefix.data, is_listed, copy,
+                          &copy->n_deleted)
+            : refuse(
+                  copy,
+                  "--exact deletes nothing: the cursor after the listing does not include its prefix, as a cursor from "
+                  "`ringfort changes` does");
     rf_buf_fini(&prefix);
     rf_key_set_fini(&copy->listed);
     copy->stage = RF_STAGE_FOLLOWS;
@@ -178,9 +178,9 @@ static int check_counter(struct rf_import_copy *copy, struct rf_slice key, struc
                          bool *ret_is_there)
 {
     uint64_t hash = rf_hash64(key, copy->seed), with_value = rf_hash64(value, hash);
-    int      code = copy->has_seen_counters ? RF_EXIT_OK
-                                            : rf_cli_sift(copy->transfer, copy->table, "", note_counter,
-                                                          copy, &copy->n_deleted);
+    int code = copy->has_seen_counters ? RF_EXIT_OK
+                                       : rf_cli_sift(copy->transfer, copy->table, "", note_counter,
+                                                     copy, &copy->n_deleted);
     copy->has_seen_counters = true;
     *ret_is_there =
         rf_key_set_has(&copy->copied, with_value) && !rf_key_set_has(&copy->copied, hash);

@@ -158,9 +158,9 @@ static void on_wrong_file(void *user, const char *file, const char *why)
 static void check_tls(struct checking *checking)
 {
     const struct rf_node_config *node = checking->node;
-    struct rf_tls_files          files = {node->tls.ca,       node->tls.cert,        node->tls.key,
-                                          node->tls.crl,      node->tls.client_cert, node->tls.client_key,
-                                          node->node.data_dir};
+    struct rf_tls_files files = {node->tls.ca,       node->tls.cert,        node->tls.key,
+                                 node->tls.crl,      node->tls.client_cert, node->tls.client_key,
+                                 node->node.data_dir};
     if (node->tls.ca[0] != 0 && node->tls.cert[0] != 0 && node->tls.key[0] != 0 &&
         node->cluster.name[0] != 0 && node->node.name[0] != 0) {
         (void)rf_tls_check_node(&files, node->cluster.name, node->node.name, on_wrong_file,

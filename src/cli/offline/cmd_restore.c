@@ -148,15 +148,15 @@ static int run_storage_restore(struct rf_cli *cli)
     struct maps        maps = {0};
     struct rf_restored restored;
     struct rf_restore  restore = {
-         /* Two passes: one to copy, and one to verify. */
-         .fs = rf_progress_fs(cli->words, cli->n_words, 2),
-         .snapshots = (const char *const *)cli->words,
-         .n = (uint32_t)cli->n_words,
-         .dir = options.data_dir,
-         .whole_cluster = options.whole_cluster,
-         .each = print_damage,
-         .plan = plan_restore,
-         .argument = &maps,
+        /* Two passes: one to copy, and one to verify. */
+        .fs = rf_progress_fs(cli->words, cli->n_words, 2),
+        .snapshots = (const char *const *)cli->words,
+        .n = (uint32_t)cli->n_words,
+        .dir = options.data_dir,
+        .whole_cluster = options.whole_cluster,
+        .each = print_damage,
+        .plan = plan_restore,
+        .argument = &maps,
     };
     if (options.data_dir == NULL) {
         rf_notice("storage restore needs --data-dir DIR, an empty directory");

@@ -189,8 +189,8 @@ static bool read_definition(struct dump *dump, bool *ret_known)
     const char *text = json_string_value(json_object_get(texts, dump->table));
     bool        good =
         text == NULL
-                   ? file == NULL || fail("%s does not define the table %s", file, dump->table)
-                   : rf_definition_parse(text, &dump->definition, &error) || fail("%s", error.text);
+            ? file == NULL || fail("%s does not define the table %s", file, dump->table)
+            : rf_definition_parse(text, &dump->definition, &error) || fail("%s", error.text);
     *ret_known = text != NULL;
     json_decref(texts);
     return good;

@@ -201,9 +201,9 @@ bool rf_case_load(struct rf_case *one, const char *path, const char *plugin)
     char  name[64] = "";
     FILE *file = fopen(path, "re");
     bool  good = file != NULL &&
-                fscanf(file, "ringfort case 1 %63s %" SCNu32 " %" SCNu32, name, &one->property,
-                       &one->n) == 3 &&
-                strcmp(name, plugin) == 0 && one->n <= RF_CASE_DRAWS;
+                 fscanf(file, "ringfort case 1 %63s %" SCNu32 " %" SCNu32, name, &one->property,
+                        &one->n) == 3 &&
+                 strcmp(name, plugin) == 0 && one->n <= RF_CASE_DRAWS;
     for (uint32_t i = 0; good && i < one->n; i++) {
         good = fscanf(file, "%" SCNu32, &one->draws[i]) == 1;
     }

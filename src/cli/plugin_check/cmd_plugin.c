@@ -201,7 +201,7 @@ static int check_engine(struct rf_registry *registry, const struct rf_cli *cli,
     struct engine_source    source = {registry, cli, file};
     struct rf_check_options check = check_options();
     enum rf_check_verdict   verdict = rf_check_storage(
-          file->name, (struct rf_check_loader){load_engine, &source, cli->words[0]}, &check);
+        file->name, (struct rf_check_loader){load_engine, &source, cli->words[0]}, &check);
     return verdict == RF_CHECK_PASSED    ? RF_EXIT_OK
            : verdict == RF_CHECK_REFUSED ? RF_EXIT_INVALID
                                          : RF_EXIT_FAILED;

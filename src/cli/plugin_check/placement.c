@@ -31,7 +31,7 @@ static bool place(struct rf_checked *checked, struct rf_case *one, const struct 
 {
     struct placed placed = {.copies = copies < n ? copies : n};
     rf_assert(rf_ok(rf_ring_build(members, n, 7, &placed.ring)));
-    placed.replicas = RF_NEW_ARRAY(uint16_t, (size_t)placed.ring->n_tokens * placed.copies);
+    placed.replicas = RF_NEW_ARRAY(uint16_t, (size_t)placed.ring->n_tokens *placed.copies);
     rf_assert(placed.replicas != NULL);
     uint64_t         start_ns = rf_check_now_ns();
     struct rf_result result = rf_ring_place(placed.ring, checked->use, copies, placed.replicas);

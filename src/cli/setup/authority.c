@@ -148,10 +148,10 @@ bool rf_authority_create(struct rf_authority *authority, const char *dir, const 
     authority->key = EVP_EC_gen("P-256");
     X509 *ca = authority->certificate = new_certificate(authority->key, common_name);
     bool  made = ca != NULL &&
-                add_extension(ca, ca, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
-                add_extension(ca, ca, NID_key_usage, "critical,keyCertSign,cRLSign") &&
-                add_extension(ca, ca, NID_subject_key_identifier, "hash") &&
-                sign(ca, NULL, authority->key, RF_AUTHORITY_DAYS);
+                 add_extension(ca, ca, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+                 add_extension(ca, ca, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+                 add_extension(ca, ca, NID_subject_key_identifier, "hash") &&
+                 sign(ca, NULL, authority->key, RF_AUTHORITY_DAYS);
     return report(made, "the CA") && rf_key_save(rf_path("%s/ca.key", dir), authority->key) &&
            rf_certificate_save(rf_path("%s/ca.crt", dir), ca);
 }
@@ -221,7 +221,7 @@ X509 *rf_authority_issue(const struct rf_authority *authority, const struct rf_s
     X509     *ca = authority->certificate;
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509     *leaf = new_certificate(key, subject->name);
-    bool      made = leaf != NULL &&
+    bool made = leaf != NULL &&
                 add_extension(leaf, ca, NID_basic_constraints, "critical,CA:FALSE") &&
                 add_extension(leaf, ca, NID_key_usage, "critical,digitalSignature") &&
                 add_extension(leaf, ca, NID_ext_key_usage,
@@ -304,11 +304,11 @@ X509_CRL *rf_authority_revoke(const struct rf_authority *authority, X509_CRL *fo
     X509_CRL  *list = X509_CRL_new();
     ASN1_TIME *now = X509_gmtime_adj(NULL, -CLOCK_SLACK_S);
     bool       made = list != NULL && now != NULL &&
-                X509_CRL_set_version(list, X509_CRL_VERSION_2) == 1 &&
-                X509_CRL_set_issuer_name(list, X509_get_subject_name(ca)) == 1 &&
-                X509_CRL_set1_lastUpdate(list, now) == 1 &&
-                X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(ca)) == 1 &&
-                add_list_extensions(list, ca, former);
+                      X509_CRL_set_version(list, X509_CRL_VERSION_2) == 1 &&
+                      X509_CRL_set_issuer_name(list, X509_get_subject_name(ca)) == 1 &&
+                      X509_CRL_set1_lastUpdate(list, now) == 1 &&
+                      X509_CRL_set1_nextUpdate(list, X509_get0_notAfter(ca)) == 1 &&
+                      add_list_extensions(list, ca, former);
     STACK_OF(X509_REVOKED) *entries = former == NULL ? NULL : X509_CRL_get_REVOKED(former);
     for (int i = 0; made && i < sk_X509_REVOKED_num(entries); i++) {
         made = add_entry(list, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i)));

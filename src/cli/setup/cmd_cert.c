@@ -119,7 +119,7 @@ static int rekey_node(const struct rf_cli *cli, struct rf_site *site,
                   options.san == NULL ? "" : options.san);
     struct rf_subject subject = {site->settings.name, "node", name, name, (const char *)hosts.data};
     bool              made = !hosts.failed && rf_site_check_writable(site, name) &&
-                rf_site_issue(site, &subject, days_of());
+                             rf_site_issue(site, &subject, days_of());
     if (made && !cli->json) {
         printf(
             "%s has a new key, and a certificate for %s.\nCopy node.key and node.crt from %s/%s to the node; it loads them within two seconds.\n",

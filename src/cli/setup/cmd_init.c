@@ -260,9 +260,9 @@ static int run_init(struct rf_cli *cli)
         return RF_EXIT_USAGE;
     }
     struct rf_site_node *nodes = calloc((size_t)n, sizeof(*nodes));
-    bool                 good = nodes != NULL && rf_site_check_new_cluster(cli->words[0]) &&
+    bool good = nodes != NULL && rf_site_check_new_cluster(cli->words[0]) &&
                 take_nodes(cli, nodes, n) && take_settings(cli, nodes, n, &settings);
-    int code = good ? write_cluster(cli, &settings, nodes, n) : RF_EXIT_USAGE;
+    int  code = good ? write_cluster(cli, &settings, nodes, n) : RF_EXIT_USAGE;
     free(nodes);
     return code;
 }

@@ -11,7 +11,7 @@
 #include "base/file.h"
 #include "cli/term/output.h"
 
-#define AT(field) (uint32_t) offsetof(struct rf_profile, field)
+#define AT(field) (uint32_t)offsetof(struct rf_profile, field)
 #define START RF_EFFECT_AT_START
 
 static const struct rf_setting profile_settings[] = {

@@ -16,7 +16,7 @@
 #include "io/crypto.h"
 #include "io/listener.h"
 
-#define AT(field) (uint32_t) offsetof(struct rf_site_settings, field)
+#define AT(field) (uint32_t)offsetof(struct rf_site_settings, field)
 #define START RF_EFFECT_AT_START
 #define PORT_MAX 65534 /* a node also needs the next port, for its peers */
 
@@ -530,11 +530,11 @@ bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node, con
     struct rf_path    folder = rf_path("%s/%s", site->dir, node->name);
     const char       *common = site->settings.san;
     struct rf_path    hosts = rf_path("%s%s%s%s%s", node->host, common[0] == 0 ? "" : ",", common,
-                                   san == NULL ? "" : ",", san == NULL ? "" : san);
+                                      san == NULL ? "" : ",", san == NULL ? "" : san);
     struct rf_subject subject = {site->settings.name, "node", node->name, node->name, hosts.text};
-    struct rf_path    replication = site->settings.replication[0] != 0
-                                        ? rf_path("%s", site->settings.replication)
-                                        : rf_site_replication((uint32_t)site->settings.replicas, true);
+    struct rf_path replication = site->settings.replication[0] != 0
+                                     ? rf_path("%s", site->settings.replication)
+                                     : rf_site_replication((uint32_t)site->settings.replicas, true);
     /* The certificate is issued last, because a node that has one counts as existing, and its directory is not written again. */
     return rf_save_directory(folder) && rf_save_directory(rf_path("%s/tables.d", folder.text)) &&
            publish_in(site, folder.text) && copy_tokens(site, folder.text) &&

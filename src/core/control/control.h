@@ -34,7 +34,7 @@ struct rf_control_config {
     uint64_t    max_ahead_ms; /* clock.max_ahead */
     uint32_t    n_partitions; /* of the store, for hints; 0: no handoff */
     uint32_t
-             preferred_partitions; /* for a cluster that this node helps to found; 0: n_partitions cannot change */
+        preferred_partitions; /* for a cluster that this node helps to found; 0: n_partitions cannot change */
     uint64_t hint_interval_us;   /* between two walks over the stored hints */
     uint64_t repair_interval_us; /* between two comparisons with a partner; 0: no comparisons */
     uint64_t

@@ -24,7 +24,7 @@ static struct rf_handoff_item *item_by_id(struct rf_handoff *handoff, uint64_t i
 {
     uint32_t item = rf_id_unpack(id).index;
     bool     current = handoff->state == RF_HANDOFF_BATCH && item < handoff->n_items &&
-                   make_id(handoff, item) == id;
+                       make_id(handoff, item) == id;
     return current ? &handoff->items[item] : NULL;
 }
 

@@ -201,7 +201,7 @@ static void keep_hint(struct rf_shard *shard, struct rf_slot *slot, uint64_t tar
 {
     struct rf_row hint = {0};
     uint64_t      expiry_ms = shard->now.wall_ms + shard->config.hint_window_ms;
-    bool          kept = rf_peer_take_hint(shard, target, rf_row_size(&slot->op.row)) &&
+    bool kept = rf_peer_take_hint(shard, target, rf_row_size(&slot->op.row)) &&
                 rf_ok(rf_hint_make(target, slot->table->id, &slot->op.row, expiry_ms, &hint));
     rf_explain_hinted(slot, target, shard->config.node, !kept);
     if (!kept) {

@@ -337,7 +337,7 @@ static uint64_t choose_performer(const struct rf_shard *shard, const struct rf_s
         bool                     able = peer != NULL && rf_peer_takes(peer, slot->op.kind);
         uint8_t                  groups = rf_slot_owner_groups(slot, replica->node);
         uint32_t                 rank = 1u + 4u * able + 2u * ((groups & RF_OWNER_AFTER) != 0) +
-                        (replica->node == shard->config.node);
+                                        (replica->node == shard->config.node);
         if (replica->promised && (groups & RF_OWNER_BEFORE) != 0 && rank > best) {
             choice = replica->node;
             best = rank;
@@ -461,9 +461,9 @@ static bool has_unread_row(const struct rf_shard *shard, const struct rf_slot *s
     }
     bool is_replaced = followed != 0 && (followed < expected || is_lost(slot, followed));
     /* The client's row must also get a higher version than the expired one, which a replica may still have. */
-    bool has_expired = expected == 0 && seen->expiry_ms != 0 &&
-                       seen->expiry_ms <= shard->now.wall_ms &&
-                       seen->version.hlc < slot->as.keyed.first.hlc;
+    bool     has_expired = expected == 0 && seen->expiry_ms != 0 &&
+                           seen->expiry_ms <= shard->now.wall_ms &&
+                           seen->version.hlc < slot->as.keyed.first.hlc;
     uint64_t asked_hlc =
         rf_ballot_is_raised(seen->ballot) ? rf_idem_record_began_hlc(seen) : seen->ballot.hlc;
     return !(is_replaced || has_expired) ||

@@ -83,7 +83,7 @@ struct rf_shard_stats {
         rows_too_old; /* as a replica: writes and read repairs that came after tombstone_grace */
     uint64_t hints_too_old; /* as a replica: hints that came after it, and were dropped */
     uint64_t
-             layout_refusals; /* as a replica: from nodes that have another map, or place the table in another way */
+        layout_refusals; /* as a replica: from nodes that have another map, or place the table in another way */
     uint64_t started_again;         /* requests: their replicas had another map, or got one */
     uint64_t stamped;               /* tries of stamped writes */
     uint64_t stamped_passed;        /* those whose client may fall back */

@@ -51,7 +51,7 @@ struct rf_replica {
 
     /* Writes */
     bool
-         refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE, or NEWER only because the stamp is too old */
+        refused; /* it answered FULL, AHEAD, DIFFERS, TOO_OLD or NO_TABLE, or NEWER only because the stamp is too old */
     bool promised;   /* with an idempotency key: it follows our ballot */
     bool distrusted; /* with an idempotency key: it promises, but does not accept */
     bool more;       /* listings: the answer ends behind `end_token` and row.key */
@@ -205,7 +205,7 @@ struct rf_slot {
     bool may_apply; /* some replica may have stored it, or will */
     bool storing;   /* replicas were asked to store the row: who misses it gets a hint */
     bool
-         resent; /* an earlier try may have stored the row: a refusal does not prove that a replica never had it */
+        resent; /* an earlier try may have stored the row: a refusal does not prove that a replica never had it */
     bool superseded; /* a newer version wins */
     bool replayed;   /* completed under the version of a former request */
     bool yields;     /* conditional: it completes another client's write, which came first */

@@ -23,7 +23,7 @@ struct record {
 };
 
 /* The mapped file, or NULL if calls are not counted. */
-static struct record *_Atomic                    mapped;
+static struct record *_Atomic mapped;
 static _Thread_local struct record              *counted_in;
 static _Thread_local const struct rf_plugin_use *called;
 static _Thread_local bool                        is_own;
@@ -31,7 +31,7 @@ static _Thread_local bool                        is_own;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 /* The signal handler reads this array without the lock. */
 static const struct rf_plugin_use *_Atomic open_uses[OPEN_MAX];
-static uint32_t                            n_instances[OPEN_MAX];
+static uint32_t n_instances[OPEN_MAX];
 
 static char     path[4200]; /* the path of RF_BLAME_FILE; empty if crashes are not counted */
 static uint32_t deaths;     /* crashes of earlier server processes */

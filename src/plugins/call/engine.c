@@ -205,9 +205,9 @@ struct rf_result rf_engine_get(struct rf_engine *engine, void *handle, struct rf
 {
     struct call                  call;
     const struct rf_storage_ops *ops = enter(&call, engine);
-    int32_t                      rc = ops->get != NULL
-                                          ? ops->get(handle, bytes_of(key), at_once ? RF_NO_WAIT : 0, sink, &call.error)
-                                          : ops->scan(handle, bytes_of(key), bytes_of(key), 0, sink, &call.error);
+    int32_t rc = ops->get != NULL
+                     ? ops->get(handle, bytes_of(key), at_once ? RF_NO_WAIT : 0, sink, &call.error)
+                     : ops->scan(handle, bytes_of(key), bytes_of(key), 0, sink, &call.error);
     count(&call, RF_ENGINE_GET);
     if (at_once && rc == RF_WOULD_WAIT) {
         rf_blame_leave();

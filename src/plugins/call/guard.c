@@ -501,8 +501,8 @@ static enum rf_call end_badly(struct guard_thread *thread)
         bool      known = dladdr((void *)instruction, &file) != 0 && file.dli_fbase != NULL;
         Dl_info   data = {0};
         bool      global = known && thread->signal == SIGSEGV &&
-                      dladdr((void *)(uintptr_t)thread->address, &data) != 0 &&
-                      data.dli_fbase == file.dli_fbase;
+                           dladdr((void *)(uintptr_t)thread->address, &data) != 0 &&
+                           data.dli_fbase == file.dli_fbase;
         /* Plugins are loaded from open files, so only libraries have a name. */
         const char *name = known ? strrchr(file.dli_fname, '/') : NULL;
         if (name == NULL || strncmp(file.dli_fname, "/proc/", 6) == 0) {

@@ -173,7 +173,7 @@ static void take_seconds(struct rf_item_request *item, const char *field,
 {
     uint64_t seconds = value->number;
     bool     good = value->is_number || (!rf_slice_number(value->text, &seconds) &&
-                                     rf_spelling_seconds(value->text, &seconds));
+                                         rf_spelling_seconds(value->text, &seconds));
     if (!good || seconds < 1 || seconds > RF_TTL_MAX_S) {
         rf_item_error(item, field,
                       "must be a number of seconds from 1 to 315360000, or a time such as 1h");

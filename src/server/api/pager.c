@@ -20,8 +20,8 @@ bool rf_list_key_set(struct rf_list_key *key, struct rf_slice bytes)
 bool rf_pager_prepare(struct rf_item_op *op)
 {
     const struct rf_pager *pager = op->pager;
-    struct rf_client_op    step = rf_listing_op(&pager->at, rf_list_key(&pager->key),
-                                                rf_list_key(&pager->low), rf_list_key(&pager->high));
+    struct rf_client_op step = rf_listing_op(&pager->at, rf_list_key(&pager->key),
+                                             rf_list_key(&pager->low), rf_list_key(&pager->high));
     if (step.row.blob == NULL) {
         return false;
     }

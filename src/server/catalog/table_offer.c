@@ -33,7 +33,7 @@ static void note_difference(const struct rf_setting *setting, void *same)
 static bool means_the_same(struct rf_slice text, const struct rf_table_config *config)
 {
     struct rf_table_def *other = rf_table_def_parse(text);
-    bool                 same = other != NULL && other->problems.count == 0 &&
+    bool same = other != NULL && other->problems.count == 0 &&
                 rf_table_options_digest(&other->config) == rf_table_options_digest(config);
     if (same) {
         rf_schema_diff(rf_table_settings, rf_n_table_settings, &other->config, config,
@@ -48,9 +48,9 @@ static uint64_t written_ms(const char *path)
 {
     struct stat at = {0};
     uint64_t    now_ms = rf_clock_now().wall_ms;
-    uint64_t    ms = stat(path, &at) != 0
-                         ? 0
-                         : (uint64_t)at.st_ctim.tv_sec * 1000 + (uint64_t)at.st_ctim.tv_nsec / 1000000;
+    uint64_t ms = stat(path, &at) != 0
+                      ? 0
+                      : (uint64_t)at.st_ctim.tv_sec * 1000 + (uint64_t)at.st_ctim.tv_nsec / 1000000;
     return ms == 0 || ms > now_ms ? now_ms : ms;
 }
 

@@ -256,7 +256,7 @@ static void add_hook(struct rf_catalog *catalog, const struct rf_server_table *t
 {
     struct rf_hook_task *task = NULL;
     char                 why[512] = "too many hooks on this node, or no memory";
-    bool                 added = catalog->hooks != NULL &&
+    bool added = catalog->hooks != NULL &&
                  rf_ok(rf_hooks_add(catalog->hooks, table->config.table, config->plugin,
                                     (uint64_t)config->backlog_bytes, &task));
     if (!added || !fill_task(catalog, table, config, document, task, problems, why)) {

@@ -102,9 +102,9 @@ struct rf_exchange {
     uint64_t number;        /* of the thread's requests: for rf_exchange_id */
     char     principal[64]; /* id of the token; "" : none was asked for */
     uint64_t
-            expires_ms; /* of its rights, by the wall clock: those of token or certificate, or when rights were revoked; 0: never */
-    char    trace[33];  /* id of the trace that the request belongs to (traceparent); "": none */
-    uint8_t origin;     /* of http.cors_origins: its index + 1; 0: none (cors.h) */
+        expires_ms; /* of its rights, by the wall clock: those of token or certificate, or when rights were revoked; 0: never */
+    char    trace[33]; /* id of the trace that the request belongs to (traceparent); "": none */
+    uint8_t origin;    /* of http.cors_origins: its index + 1; 0: none (cors.h) */
     struct rf_audit_notes  *audit;        /* audit_lines.h; NULL: it has none */
     struct rf_work         *work;         /* freed with the exchange; may be NULL */
     struct rf_precondition *precondition; /* If-Match and If-None-Match; NULL: neither */

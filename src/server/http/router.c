@@ -18,7 +18,7 @@ struct rf_slice rf_router_member(struct rf_slice path)
     }
     const uint8_t *end = memchr(path.data + start, '/', path.size - start);
     bool           is_proxy = end != NULL && (size_t)(path.data + path.size - end) >= after &&
-                    memcmp(end, AFTER_MEMBER "/", after) == 0;
+                              memcmp(end, AFTER_MEMBER "/", after) == 0;
     return is_proxy ? rf_slice(path.data + start, (size_t)(end - path.data) - start)
                     : rf_slice(NULL, 0);
 }

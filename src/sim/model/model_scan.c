@@ -108,7 +108,7 @@ struct rf_result rf_model_scan(struct rf_model_store *store, const struct rf_sto
     }
     for (uint32_t i = 0; i < end - first; i++) {
         const struct rf_model_row *row = &map->rows[ask->reverse ? end - 1 - i : first + i];
-        bool                       resumed = !ask->with_key && ask->after_key.size != 0 &&
+        bool resumed = !ask->with_key && ask->after_key.size != 0 &&
                        row->token == ask->tokens.first && rf_slice_eq(row->row.key, ask->after_key);
         if (resumed || (row->token & store->config.partition_mask) != op->partition ||
             !enter_span(&scan, row->token)) {

@@ -94,7 +94,7 @@ static void walk_back(struct rf_cursor *cursor, struct rf_slice failed)
                                              .reverse = true};
         struct rf_slice             key, value;
         bool                        read = rf_ok(
-                                   rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->error));
+            rf_instance_scan(cursor->instance, &range, &cursor->chunk, &more, &cursor->error));
         more = more && read;
         for (struct rf_slice rest = rf_buf_slice(&cursor->chunk);
              rf_entries_next(&rest, &key, &value);) {

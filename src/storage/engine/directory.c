@@ -36,8 +36,8 @@ static struct rf_result write_about(const struct rf_instance *instance)
     memcpy(about.plugin, instance->engine->plugin, sizeof(about.plugin));
     rf_engine_about_encode(&wanted, &about);
     snprintf(path, sizeof(path), "%s/about", instance->dir);
-    bool same = rf_ok(rf_whole_file_read(fs, path, &present)) &&
-                rf_slice_eq(rf_buf_slice(&wanted), rf_buf_slice(&present));
+    bool             same = rf_ok(rf_whole_file_read(fs, path, &present)) &&
+                            rf_slice_eq(rf_buf_slice(&wanted), rf_buf_slice(&present));
     struct rf_result result =
         wanted.failed ? rf_result(RF_NO_MEMORY)
         : same        ? fs.ops->sync_dir(fs.context, instance->dir)

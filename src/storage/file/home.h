@@ -41,14 +41,14 @@ struct rf_db_config {
     uint32_t open_files;    /* descriptors for the table files of all stores */
     uint64_t
         wal_max; /* bytes of all segments; above it the memtables that need the oldest one are flushed */
-    const uint64_t      *
+    const uint64_t *
         tables; /* the users' tables; borrowed until the database is open. Damage of the log concerns them all */
     uint32_t n_tables;
     uint32_t
         mark_interval_ms; /* marks of comparisons are saved so often (store_api/marks.h); more than twice the time limit
                                   of requests; 0: the default, a minute */
     uint64_t
-             hint_window_ms; /* hints are delivered for so long; 0: not known, then what siblings have replaced stays */
+        hint_window_ms; /* hints are delivered for so long; 0: not known, then what siblings have replaced stays */
     uint64_t idempotency_window_ms; /* how long records of writes are kept (D17); 0: for ever */
     /* Runs work(argument, i) for all i < n and returns when all have ended. May use several threads at once.
      * Recovery uses it. NULL: one after the other. */

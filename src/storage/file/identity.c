@@ -58,7 +58,7 @@ static struct rf_result decode(struct rf_slice bytes, struct rf_identity *ret_id
     identity.log_secret = format < 3 ? 0 : rf_load_le(data + 48, 8);
     uint32_t n = identity.n_partitions;
     bool     fits = n >= 1 && n <= 256 && (n & (n - 1)) == 0 && (identity.node & 0xff) == 0 &&
-                (identity.cluster == 0 || !(identity.unsure || identity.blank));
+                    (identity.cluster == 0 || !(identity.unsure || identity.blank));
     if (!fits) {
         return rf_result(RF_CORRUPT);
     }

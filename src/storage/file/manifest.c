@@ -147,9 +147,9 @@ static void update_resumes(struct rf_manifest *manifest, const struct rf_edit *e
 {
     bool of_file =
         edit->kind == RF_EDIT_REMOVE || (edit->kind == RF_EDIT_RESUME && edit->file != 0);
-    bool of_table = edit->kind == RF_EDIT_LOSS || edit->kind == RF_EDIT_WHOLE ||
-                    edit->kind == RF_EDIT_INSTANCE ||
-                    (edit->kind == RF_EDIT_RESUME && edit->file == 0);
+    bool     of_table = edit->kind == RF_EDIT_LOSS || edit->kind == RF_EDIT_WHOLE ||
+                        edit->kind == RF_EDIT_INSTANCE ||
+                        (edit->kind == RF_EDIT_RESUME && edit->file == 0);
     uint32_t n = 0;
     for (uint32_t i = 0; i < manifest->n_resumes; i++) {
         const struct rf_edit *one = &manifest->resumes[i];

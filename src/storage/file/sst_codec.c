@@ -74,10 +74,10 @@ struct rf_result rf_sst_decompress(enum rf_sst_codec codec, struct rf_slice pack
     rf_assert(codec != RF_SST_NONE && wanted != 0 && wanted <= raw_size);
     if (codec == RF_SST_LZ4) {
         const char *from = (const char *)packed.data;
-        int         n = wanted == raw_size
-                            ? LZ4_decompress_safe(from, (char *)to, (int)packed.size, (int)raw_size)
-                            : LZ4_decompress_safe_partial(from, (char *)to, (int)packed.size, (int)wanted,
-                                                          (int)raw_size);
+        int n = wanted == raw_size
+                    ? LZ4_decompress_safe(from, (char *)to, (int)packed.size, (int)raw_size)
+                    : LZ4_decompress_safe_partial(from, (char *)to, (int)packed.size, (int)wanted,
+                                                  (int)raw_size);
         size = n < 0 ? 0 : (size_t)n;
     } else {
         ZSTD_DCtx *context = decompressor();

@@ -261,8 +261,8 @@ static uint32_t find_first_slot(const struct rf_sst *sst, uint32_t number,
     uint32_t low = 0, high = rf_sst_section_blocks(sst, number); /* the result is in [low, high) */
     /* Tokens are uniform hashes, so interpolation predicts their position. That saves most CPU cache misses of a binary search. */
     if (token > section->first_token && token < section[1].first_token) {
-        double share = (double)(token - section->first_token) /
-                       (double)(section[1].first_token - section->first_token);
+        double   share = (double)(token - section->first_token) /
+                         (double)(section[1].first_token - section->first_token);
         uint32_t guess = (uint32_t)(share * high);
         __builtin_prefetch(&index->fences[guess]);
         if (guess > GUESS_OFF && begins_before(&index->fences[guess - GUESS_OFF], token)) {
@@ -292,7 +292,7 @@ uint32_t rf_sst_find_slot(const struct rf_sst *sst, uint32_t section,
     for (uint32_t high = n; high - low > 1;) {
         uint32_t middle = low + (high - low) / 2;
         bool     before = index->fences[middle].first_token == token &&
-                      rf_slice_cmp(separator_of(index, n, middle), key) <= 0;
+                          rf_slice_cmp(separator_of(index, n, middle), key) <= 0;
         low = before ? middle : low;
         high = before ? high : middle;
     }

@@ -276,7 +276,7 @@ uint32_t rf_sst_section_for(const struct rf_sst *sst, uint64_t token, struct rf_
     for (uint32_t high = sst->n_sections; high - low > 1;) {
         uint32_t middle = low + (high - low) / 2;
         bool     before = sst->sections[middle].first_token == token &&
-                      rf_slice_cmp(sst->separators[middle], key) <= 0;
+                          rf_slice_cmp(sst->separators[middle], key) <= 0;
         low = before ? middle : low;
         high = before ? high : middle;
     }

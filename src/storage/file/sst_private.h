@@ -129,8 +129,8 @@ RF_CHECKED struct rf_result rf_sst_load_index(const struct rf_sst *sst, uint32_t
                                               const struct rf_sst_index **ret_index);
 /* Returns the first block that may contain a row of this token, as an index within the section. If the file records the keys at which a
  * token's rows are split between blocks (see rf_sst_index), the result is the only block that may contain `key`. */
-uint32_t             rf_sst_find_slot(const struct rf_sst *sst, uint32_t section,
-                                      const struct rf_sst_index *index, uint64_t token, struct rf_slice key);
+uint32_t rf_sst_find_slot(const struct rf_sst *sst, uint32_t section,
+                          const struct rf_sst_index *index, uint64_t token, struct rf_slice key);
 struct rf_sst_extent rf_sst_extent_of(const struct rf_sst *sst, uint32_t section,
                                       const struct rf_sst_index *index, uint32_t slot);
 /* Returns whether the block that rf_sst_find_slot found is the only one that may contain the key. */

@@ -278,8 +278,8 @@ static struct rf_result end_block(struct rf_sst_writer *writer)
     struct rf_sst_section_entry *section = &writer->section;
     uint8_t                      bytes[RF_SST_INDEX_ENTRY];
     struct rf_sst_index_entry    entry = {
-           .first_token = writer->block_first,
-           .continues = writer->info.n_blocks != 0 && writer->before_token == writer->block_first,
+        .first_token = writer->block_first,
+        .continues = writer->info.n_blocks != 0 && writer->before_token == writer->block_first,
     };
     rf_assert(writer->rows.n != 0);
     writer->section_rows += writer->rows.n;
@@ -379,8 +379,8 @@ struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
     size_t size = rf_sst_rows_size(&writer->rows);
     size_t target = writer->options.codec == RF_SST_ZSTD ? ZSTD_BLOCK_TARGET : BLOCK_TARGET;
     bool   full = size >= target || writer->rows.n == RF_SST_ROWS_MAX ||
-                (size != 0 && size + row->key.size + row->value.size > 2 * target);
-    bool shares =
+                  (size != 0 && size + row->key.size + row->value.size > 2 * target);
+    bool   shares =
         token == writer->last_token && writer->info.rows != 0 && writer->options.separates;
     if (full) {
         RF_TRY(shares ? end_block_before(writer, row->key) : end_block(writer));

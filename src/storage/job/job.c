@@ -145,7 +145,7 @@ static void flush_when_full(struct rf_jobs *jobs)
 struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
 {
     /* By priority: the first kind that has work gets the job. */
-    static struct rf_job *(*const kinds[])(struct rf_jobs * jobs) = {
+    static struct rf_job *(*const kinds[])(struct rf_jobs *jobs) = {
         rf_record_begin,       rf_retry_begin, rf_instance_record_begin,
         rf_merge_commit_begin, rf_flush_begin, rf_snapshot_begin,
         rf_trim_begin,         rf_merge_begin, rf_garbage_begin,

@@ -38,7 +38,7 @@ struct rf_rewrite {
          flushed;  /* the part's records before it are in files once the job has committed */
     bool is_large; /* as in struct rf_pick_limits */
     bool
-         is_drained; /* the inputs have only rows that the instance does not take, and it has no older ones of their keys */
+        is_drained; /* the inputs have only rows that the instance does not take, and it has no older ones of their keys */
     bool drops_former_file; /* it deletes a file of ranges that the node has given up */
     /* Such a merge of dead rows goes on without room for all its inputs, while the disk lasts: nothing else could empty a full one. */
     bool unreserved;

@@ -119,7 +119,7 @@ uint64_t rf_pick_room(const struct rf_pick *pick, enum rf_sst_codec codec)
                                           : token >= info->last_token
                                               ? 0
                                               : (double)(info->last_token - token) /
-                                 (double)(info->last_token - info->first_token);
+                                                    (double)(info->last_token - info->first_token);
         bytes += (uint64_t)(share * (double)rf_merge_room(info, codec));
     }
     return bytes;

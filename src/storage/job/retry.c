@@ -31,8 +31,8 @@ static struct rf_data_file *open_file(const struct rf_job *job)
     if (!rf_ok(rf_sst_open(job->home->config.fs, path, number, &sst))) {
         return NULL;
     }
-    bool fits = rf_sst_info(sst)->table == job->part->table->id &&
-                rf_sst_info(sst)->partition == job->part->partition->number;
+    bool                 fits = rf_sst_info(sst)->table == job->part->table->id &&
+                                rf_sst_info(sst)->partition == job->part->partition->number;
     struct rf_data_file *file = fits ? rf_data_file_new(sst) : NULL;
     if (file == NULL) {
         rf_sst_close(sst);

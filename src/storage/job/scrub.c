@@ -24,8 +24,8 @@ static bool opens_whole(const struct rf_job *job, uint64_t number)
     struct rf_sst *sst = NULL;
     rf_manifest_sst_path(&job->part->partition->manifest, number, path);
     enum rf_rc rc = rf_sst_open(job->home->config.fs, path, number, &sst).rc;
-    bool       damaged = rc == RF_OK ? rf_sst_filter_damaged(sst)
-                                     : rc == RF_CORRUPT || rc == RF_TRUNCATED || rc == RF_NOT_FOUND ||
+    bool damaged = rc == RF_OK ? rf_sst_filter_damaged(sst)
+                               : rc == RF_CORRUPT || rc == RF_TRUNCATED || rc == RF_NOT_FOUND ||
                                      rc == RF_IO_ERROR;
     rf_sst_close(sst);
     return !damaged;

@@ -276,9 +276,9 @@ struct rf_job *rf_trim_begin(struct rf_jobs *jobs)
     uint64_t                   now_ms = jobs->place->mono_ms;
     const struct rf_db_config *config = &jobs->place->home->config;
     bool                       look = jobs->place->shard == 0 &&
-                (config->disk_reserve != 0 || config->change_log != NULL) &&
-                now_ms >= jobs->trim.look_at_ms;
-    bool due = jobs->trim.due && now_ms >= jobs->trim.retry_at_ms;
+                                      (config->disk_reserve != 0 || config->change_log != NULL) &&
+                                      now_ms >= jobs->trim.look_at_ms;
+    bool                       due = jobs->trim.due && now_ms >= jobs->trim.retry_at_ms;
     if ((!due && !look) || jobs->trim.running) {
         return NULL;
     }

@@ -33,7 +33,7 @@ struct rf_damage {
         recorded; /* the manifest has its present state, or it is `closed`: no job has to write it */
     bool whole;   /* other nodes have given the rows. The file may still have the damaged block */
     bool
-                    closed; /* its file gave EIO at the start. The manifest lacks this damage; job/retry.c tries the file again */
+        closed; /* its file gave EIO at the start. The manifest lacks this damage; job/retry.c tries the file again */
     bool            of_volatile; /* the rows were in a volatile storage engine */
     struct rf_tries tries;       /* to open a closed file */
 };

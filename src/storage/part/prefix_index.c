@@ -142,7 +142,7 @@ static bool find(const struct rf_prefix_indexes *indexes, struct rf_prefix_name 
 {
     uint32_t n = count_up_to(indexes, name);
     bool     found = n != 0 && compare_parts(indexes->list[n - 1]->name, name) == 0 &&
-                 rf_slice_eq(indexes->list[n - 1]->name.bytes, name.bytes);
+                     rf_slice_eq(indexes->list[n - 1]->name.bytes, name.bytes);
     *ret_at = n - found;
     return found;
 }

@@ -387,7 +387,7 @@ static bool prefers_rows(const struct rf_part_scan *scan, const struct rf_part *
 static bool count_recent(struct rf_part_scan *scan, const struct rf_recent *recent)
 {
     const struct rf_scan_op *op = &scan->op;
-    bool                     knows = op->gather == RF_GATHER_SUMS ||
+    bool knows = op->gather == RF_GATHER_SUMS ||
                  (op->gather == RF_GATHER_IDS &&
                   !rf_has_groups(&scan->policy.groups)); /* it has tokens, and no keys */
     if (op->exact || !knows || op->after_key.size + op->end_key.size != 0 || scan->n_spans == 0 ||

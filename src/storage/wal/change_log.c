@@ -111,9 +111,9 @@ static void load_state(struct rf_change_log *log)
     if (rf_ok(rf_whole_file_read(log->config.fs, path, &bytes)) && bytes.size > 8) {
         struct rf_reader reader = rf_reader(rf_slice(bytes.data, bytes.size - 8));
         bool             is_whole = rf_hash64(reader.rest, log->config.secret) ==
-                            rf_load_le(bytes.data + bytes.size - 8, 8) &&
-                        rf_get_u8(&reader) == STATE_FORMAT;
-        bool follows = is_whole && rf_get_u64(&reader) + 1 == run_of(log);
+                                        rf_load_le(bytes.data + bytes.size - 8, 8) &&
+                                    rf_get_u8(&reader) == STATE_FORMAT;
+        bool             follows = is_whole && rf_get_u64(&reader) + 1 == run_of(log);
         for (uint32_t i = 1; i <= RUNS_MAX; i++) {
             uint64_t id = rf_get_u64(&reader);
             if (follows && i < RUNS_MAX) {

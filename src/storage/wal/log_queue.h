@@ -29,7 +29,7 @@ struct rf_log_queue {
     bool     resting;                 /* the log is idle: no group has begun for IDLE_US */
     bool     measures; /* the disk is measured after the group that is being written */
     bool
-             frees_spare; /* the group found no space: the spare file (file/space.h) is deleted before the next try */
+        frees_spare; /* the group found no space: the spare file (file/space.h) is deleted before the next try */
     bool     no_descriptor; /* the next segment cannot be opened: the log waits */
     bool     failed;        /* nothing is acknowledged any more */
     uint64_t retry_at_ms;   /* a group that found no space is written again then */

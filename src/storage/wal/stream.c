@@ -215,10 +215,10 @@ static void give_record(void *argument, const struct rf_wal_record *record, uint
     const struct giving *giving = argument;
     struct log          *log = &giving->stream->logs[giving->log];
     struct rf_log_entry  entry = {
-         .record = record,
-         .log = giving->log,
-         .seq = seq,
-         .gap = log->next_seq != 0 && log->next_seq != seq,
+        .record = record,
+        .log = giving->log,
+        .seq = seq,
+        .gap = log->next_seq != 0 && log->next_seq != seq,
     };
     rf_assert(seq >= log->next_seq || log->tail.segment > log->read_in);
     log->next_seq = seq + 1;

@@ -186,7 +186,7 @@ static struct rf_message bundled_message(enum sort sort, uint32_t i)
     enum rf_message_kind kind = bundled_kinds[sort];
     static const char    text[] = "abcdefghijklmnopqrstuvwxyz";
     struct rf_message    one = {
-           .kind = kind, .request_id = (uint64_t)i << 16 | 3, .hlc = 5, .wall_ms = 6};
+        .kind = kind, .request_id = (uint64_t)i << 16 | 3, .hlc = 5, .wall_ms = 6};
     struct rf_row row = {.version = {100 + i, 9},
                          .expiry_ms = i,
                          .key = rf_slice(text, 1 + i % 20),

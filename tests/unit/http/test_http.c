@@ -59,7 +59,7 @@ static void valid_forms(void **state)
     (void)state;
     struct rf_http_request request;
     static const char      post[] = "POST /a/b%20c?x=1&y HTTP/1.1\r\n" HOST
-                               "content-LENGTH:  3 \r\nX: \t y z\t\r\nEmpty:\r\n\r\nabc";
+                                    "content-LENGTH:  3 \r\nX: \t y z\t\r\nEmpty:\r\n\r\nabc";
     EXPECT(RF_OK, post);
     assert_int_equal(RF_OK, rf_http_parse(rf_slice(post, sizeof(post) - 1), &request).rc);
     assert_int_equal(RF_HTTP_POST, request.method);

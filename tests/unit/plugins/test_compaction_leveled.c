@@ -53,7 +53,7 @@ static struct rf_compaction_out ask(struct leveled *self, uint32_t inputs[RUNS_M
 {
     struct rf_compaction_out plan;
     struct rf_compaction_in  in = {
-         .runs = self->runs, .n_runs = self->n, .free_bytes = self->free_bytes};
+        .runs = self->runs, .n_runs = self->n, .free_bytes = self->free_bytes};
     assert_true(rf_compaction_pick(self->plugin, &in, &plan));
     memcpy(inputs, plan.inputs, sizeof(*inputs) * plan.n_inputs);
     return plan;

@@ -206,7 +206,7 @@ static void assert_shows(const struct run *run, const struct row *row, const cha
     struct answer   merged = merge_row(run, row);
     struct rf_value value = {.bytes = merged.bytes};
     struct answer   shown = call_conflict(
-          show, (struct rf_conflict_in){.options = &run->options, .values = &value, .n_values = 1});
+        show, (struct rf_conflict_in){.options = &run->options, .values = &value, .n_values = 1});
     assert_int_equal(RF_OK, shown.rc);
     if (shown.bytes.size != strlen(expected) ||
         memcmp(shown.bytes.data, expected, shown.bytes.size) != 0) {

@@ -35,8 +35,8 @@ static void check(const char *item, const char *sent, const char *result)
          *expected = quoted(result);
     struct rf_value value = {.bytes = rf_json_bytes(text)};
     struct answer   answer = call_conflict(
-          patch_item, (struct rf_conflict_in){
-                          .values = &value, .n_values = item != NULL, .sent = rf_json_bytes(patch)});
+        patch_item, (struct rf_conflict_in){
+                        .values = &value, .n_values = item != NULL, .sent = rf_json_bytes(patch)});
     struct rf_bytes got =
         answer.has_value ? answer.bytes : rf_json_bytes(answer.removes ? "-" : "=");
     bool is_right = answer.rc == RF_OK

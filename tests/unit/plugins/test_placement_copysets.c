@@ -46,7 +46,7 @@ static struct placed place_members(const struct shape *shape, uint32_t n)
         memcpy(use->options, &shape->slices, sizeof(shape->slices));
     }
     assert_rc_ok(rf_ring_build(members, n, shape->seed, &placed.ring));
-    placed.replicas = RF_NEW_ARRAY(uint16_t, (size_t)placed.ring->n_tokens * placed.copies);
+    placed.replicas = RF_NEW_ARRAY(uint16_t, (size_t)placed.ring->n_tokens *placed.copies);
     assert_rc_ok(rf_ring_place(placed.ring, use, placed.copies, placed.replicas));
     rf_mem_free(use);
     return placed;

@@ -38,7 +38,7 @@ static struct rf_view *make_view_moving(uint32_t n_nodes, uint8_t copies, uint32
     static const struct rf_placement_ops ops = {.place = place_next};
     static struct rf_plugin_use plugin = {.ops = &ops}; /* the view holds a reference to it */
     struct rf_table             table = {
-                    .id = 99, .name = "t", .side[0].copies = copies, .side[0].placement = &plugin};
+        .id = 99, .name = "t", .side[0].copies = copies, .side[0].placement = &plugin};
     struct rf_member members[NODES] = {0};
     struct rf_ring  *ring = NULL;
     struct rf_view  *view = NULL;

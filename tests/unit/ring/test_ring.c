@@ -199,7 +199,7 @@ static void unchanged_tables_are_not_placed_again(void **state)
     for (uint32_t change = 0; change < 7; change++) {
         struct rf_plugin_use plugins[2] = {{.ops = &ops}, {.ops = &ops}};
         struct rf_table      table = {
-                 .id = 99, .layout = 1, .name = "t", .side[0].copies = 2, .side[0].placement = plugins};
+            .id = 99, .layout = 1, .name = "t", .side[0].copies = 2, .side[0].placement = plugins};
         struct rf_member members[2] = {
             {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n1"},
             {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
@@ -236,7 +236,7 @@ static void wrong_placement_keeps_replicas(void **state)
     (void)state;
     struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
     struct rf_table      table = {
-             .id = 99, .name = "t", .side[0].copies = 2, .side[0].placement = &plugin};
+        .id = 99, .name = "t", .side[0].copies = 2, .side[0].placement = &plugin};
     struct rf_member members[3] = {
         {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n1"},
         {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
@@ -289,7 +289,7 @@ static void both_sides_of_a_change(void **state)
     (void)state;
     struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
     struct rf_table      table = {
-             .id = 99, .name = "t", .side[0].copies = 2, .side[0].placement = &plugin};
+        .id = 99, .name = "t", .side[0].copies = 2, .side[0].placement = &plugin};
     struct rf_member members[5] = {
         {.node = 0x100, .state = RF_MEMBER_LEAVING, .vnodes = 16, .name = "n1"},
         {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 16, .name = "n2"},
@@ -323,7 +323,7 @@ static void layout_names_the_owners(void **state)
     (void)state;
     struct rf_plugin_use plugin = {.ops = &(const struct rf_placement_ops){.place = place_next}};
     struct rf_table      table = {
-             .id = 99, .name = "t", .side[0].copies = 2, .layout = 1, .side[0].placement = &plugin};
+        .id = 99, .name = "t", .side[0].copies = 2, .layout = 1, .side[0].placement = &plugin};
     struct rf_member members[4] = {
         {.node = 0x100, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n1"},
         {.node = 0x200, .state = RF_MEMBER_NORMAL, .vnodes = 4, .name = "n2"},

@@ -16,7 +16,7 @@ static void expect(uint16_t *next, const uint8_t abilities[4], const int quarter
     uint16_t         replicas[] = {0, 1, 2, 0, 1, 3};
     struct rf_ring   ring = {.n_members = 4, .members = members, .n_tokens = 2, .tokens = tokens};
     struct rf_side   side = {
-          .write_quorum = 2, .read_quorum = 2, .serving = replicas, .n_serving = 3};
+        .write_quorum = 2, .read_quorum = 2, .serving = replicas, .n_serving = 3};
     struct rf_table table = {.side = {side, side}};
     table.side[1].serving = next;
     table.near = replicas;

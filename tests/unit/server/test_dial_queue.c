@@ -105,7 +105,7 @@ static void unreachable_members_take_turns(void **state)
     struct rf_dial_queue queue = {.work_us = SECOND_US / 4};
     struct rf_dial_place repair[WANTED] = {0}, members[11] = {0};
     enum rf_dial_lane    lane = rf_dial_choose_lane(
-           (struct rf_dial_target){.is_unreachable = true, .was_overdue = true}, RF_DIAL_DOUBTFUL);
+        (struct rf_dial_target){.is_unreachable = true, .was_overdue = true}, RF_DIAL_DOUBTFUL);
     (void)state;
     for (uint32_t second = 1; second <= 11; second++) {
         uint64_t now_us = (uint64_t)second * SECOND_US;

@@ -332,7 +332,7 @@ static void read_some(struct busy *busy, struct rf_store *store, struct rf_rng *
         struct rf_store_done done;
         struct rf_row        row = {.key = rf_slice_str(key)};
         struct rf_store_op   op = {
-              .kind = RF_STORE_READ, .tag = number, .table = TEST_TABLE, .token = token_of(key)};
+            .kind = RF_STORE_READ, .tag = number, .table = TEST_TABLE, .token = token_of(key)};
         set_row(&op, &row);
         busy->open++;
         if (rf_ok(rf_lsm_ops.submit(store, &op, &done))) {

@@ -740,7 +740,7 @@ static void plugins_are_blamed_for_their_own_merges(void **state)
     struct rf_plugin_use                  plugin = {.plugin = "again", .ops = &ops};
     struct rf_plugin_use                  other = {.plugin = "other", .ops = &ops, .options = {1}};
     struct rf_table_policy                policy = {
-                       .id = TEST_TABLE, .compaction = &plugin, .compaction_default = &other};
+        .id = TEST_TABLE, .compaction = &plugin, .compaction_default = &other};
     struct rf_row dead = row_of("key", 100, "");
     struct place  place;
     (void)state;

@@ -714,7 +714,7 @@ static void rows_of_a_kept_file_count_once(void **state)
     rig_settle(rig);
     const struct rf_row value = row_of("a/1", version(1), "v"),
                         other = row_of("a/2", version(1), "v");
-    struct rf_row tombstone = row_of("a/3", version(1), "");
+    struct rf_row       tombstone = row_of("a/3", version(1), "");
     tombstone.flags = RF_ROW_TOMBSTONE;
     assert_int_equal(RF_STORE_STORED, rig_apply(rig, token_of("a"), &value, RF_APPLY_MERGE).status);
     assert_int_equal(RF_STORE_STORED, rig_apply(rig, token_of("a"), &other, RF_APPLY_MERGE).status);

@@ -420,7 +420,7 @@ static void ids_of_overwritten_keys_come_from_rows(void **state)
 {
     struct gathering *self = *state;
     struct question   question = {
-          .gather = RF_GATHER_IDS, .window = {99, UINT64_MAX}, .max_bytes = 1u << 20};
+        .gather = RF_GATHER_IDS, .window = {99, UINT64_MAX}, .max_bytes = 1u << 20};
     rf_span_encode(&question.spans, (struct rf_span){0, UINT64_MAX});
     for (unsigned n = 1; n <= 5000; n++) {
         put_version(self, TEST_TABLE, n);

@@ -462,7 +462,7 @@ static void a_large_write_holds_up_only_its_key(void **state)
 {
     struct rf_large_writes writes = {0};
     struct rf_store_op     op = {
-            .kind = RF_STORE_APPLY, .token = 7, .as.apply.row = row_of("a/1", 1, "")};
+        .kind = RF_STORE_APPLY, .token = 7, .as.apply.row = row_of("a/1", 1, "")};
     (void)state;
     assert_true(rf_large_writes_add(&writes, &op));
     assert_true(rf_large_writes_wants(&writes, &op));

@@ -299,7 +299,7 @@ static void do_apply(struct model *model)
     struct rf_row        row = make_row(key, hlc, value);
     struct rf_store_op   op = {.kind = RF_STORE_APPLY,
                                .as.apply.mode =
-                                 below(model, 2) == 0 ? RF_APPLY_MERGE : RF_APPLY_REFUSE_IF_NEWER,
+                                   below(model, 2) == 0 ? RF_APPLY_MERGE : RF_APPLY_REFUSE_IF_NEWER,
                                .tag = hlc << 16 | (uint64_t)t << 8 | k,
                                .table = tables[t],
                                .token = token_of(key)};

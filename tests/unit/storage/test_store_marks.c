@@ -239,9 +239,9 @@ static bool raise_range(struct world *world, uint32_t partner, uint32_t partitio
     struct rf_store_done done;
     struct rf_buf        buf = {0};
     struct rf_store_op   op = {
-          .kind = RF_STORE_RAISE_MARKS,
-          .partition = partition,
-          .as.raise_marks = {.peer = nodes[partner], .up_to = top, .ticket = ticket}};
+        .kind = RF_STORE_RAISE_MARKS,
+        .partition = partition,
+        .as.raise_marks = {.peer = nodes[partner], .up_to = top, .ticket = ticket}};
     rf_span_encode(&buf, range_at(range));
     op.as.raise_marks.blob = rf_blob_copy(rf_buf_slice(&buf));
     op.as.raise_marks.spans = rf_slice(op.as.raise_marks.blob->data, op.as.raise_marks.blob->size);
@@ -743,7 +743,7 @@ static void apply_set(struct world *world, struct rf_row *row, enum rf_apply_mod
 {
     struct rf_store_done done;
     struct rf_store_op   op = {
-          .kind = RF_STORE_APPLY, .as.apply.mode = mode, .token = key_token(0), .as.apply.row = *row};
+        .kind = RF_STORE_APPLY, .as.apply.mode = mode, .token = key_token(0), .as.apply.row = *row};
     assert_true(run(world, &op, &done));
     *row = (struct rf_row){0};
 }

@@ -95,8 +95,8 @@ void rf_s3_judge_error(const struct rf_s3_settings *settings, enum rf_s3_action 
         meaning.advice = region;
     }
     /* Drop a server message that contains a secret, because errors are also printed as JSON, where secrets are not masked. */
-    bool secret = repeats(error->message, profile->keys.secret) ||
-                  repeats(error->message, profile->keys.token);
+    bool   secret = repeats(error->message, profile->keys.secret) ||
+                    repeats(error->message, profile->keys.token);
     size_t size = secret ? 0 : strlen(error->message);
     size -= size != 0 && error->message[size - 1] == '.' ? 1 : 0;
     ret_outcome->verdict = meaning.verdict;

@@ -223,7 +223,7 @@ static bool read_role(const struct reading *reading)
     static const char *const others[] = {"role_arn", "sso_session", "sso_start_url",
                                          "login_session"};
     struct rf_s3_profile    *profile = reading->profile;
-    bool                     has_source_role = look_up(reading, NULL, "source_profile").size +
+    bool has_source_role = look_up(reading, NULL, "source_profile").size +
                                look_up(reading, NULL, "credential_source").size !=
                            0;
     if (!has_source_role &&

@@ -394,7 +394,7 @@ bool rf_clock_watch_judge(struct rf_clock_watch *watch, uint32_t n_others, uint3
               !rf_clock_has_jumped(&verdict, now, watch->max_ahead_ms));
     /* Small corrections add up: the shards get the new base before they take them for a jump. */
     uint64_t small_ms = watch->max_ahead_ms / 4;
-    bool     is_same = verdict.state == before.state && verdict.compared == before.compared &&
+    bool is_same = verdict.state == before.state && verdict.compared == before.compared &&
                    verdict.alone == before.alone && verdict.is_confirmed == before.is_confirmed &&
                    verdict.is_tied == before.is_tied && verdict.is_outvoted == before.is_outvoted &&
                    !differ(verdict.base_ms, before.base_ms, small_ms) &&

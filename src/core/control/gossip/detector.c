@@ -178,7 +178,7 @@ static bool take_pulse(struct rf_control *control, struct rf_reader *reader,
     uint64_t generation = rf_get_varint(reader);
     uint64_t pulse = rf_get_varint(reader);
     bool     valid = !reader->bad && target != NULL && !is_self(control, target) &&
-                 generation == rf_entry_member(target)->generation;
+                     generation == rf_entry_member(target)->generation;
     if (valid) {
         rf_members_beat(&control->members, target, pulse);
     }

@@ -432,7 +432,7 @@ static bool must_ask(struct rf_control *control, const struct rf_rollback_witnes
 {
     const struct rf_rollback   *self = &control->rollback;
     const struct rf_node_entry *entry = rf_members_by_node(&control->members, witness->node);
-    bool                        lags = self->first != 0 && self->announced >= self->first &&
+    bool lags = self->first != 0 && self->announced >= self->first &&
                 (witness->known < self->announced || (is_waited_for(self) && !witness->is_durable));
     bool may_vouch_soon = !self->is_confirmed && !witness->is_confirmed;
     return (!witness->has_answered || lags || may_vouch_soon) && !witness->is_old_release &&

@@ -438,7 +438,7 @@ static void keep_missing(struct rf_control *control, struct rf_compare *compare,
         struct rf_row_id id = rf_row_id_of(groups, token, &row);
         struct group     group = next_group(ids, seek_id(ids, id.item), id.item);
         for (uint32_t i = group.first; i < group.end; i++) {
-            compare->wanted.data[i / 8] &= (uint8_t) ~(1u << (i % 8));
+            compare->wanted.data[i / 8] &= (uint8_t)~(1u << (i % 8));
         }
         if (rf_share_has(share, token) && is_missed(ids, &group, id, siblings)) {
             memmove(found->data + found->size, from, (size_t)(rows.data - from));
@@ -519,7 +519,7 @@ static uint32_t copy_bytes(const struct rf_control *control, uint64_t table)
 {
     const struct rf_table *found = rf_view_table_by_id(control->view, table);
     uint64_t               bytes = control->config.repair_bandwidth /
-                     (found != NULL && found->side[0].regions.n > 1 ? 50 : 100);
+                                   (found != NULL && found->side[0].regions.n > 1 ? 50 : 100);
     return bytes == 0 || bytes > RF_COMPARE_BYTES ? RF_COMPARE_BYTES
            : bytes < COPY_BYTES_MIN               ? COPY_BYTES_MIN
                                                   : (uint32_t)bytes;

@@ -74,9 +74,9 @@ struct rf_compare_body {
         places; /* RANGES, EQUAL: u32 each, ascending: places in the list of shared ranges; none: all */
     struct rf_slice spans; /* SPANS, IDS, COPY, LOST: rf_span_at, ascending */
     struct rf_slice
-                    sums; /* RANGES and answer: one for each range, or one in all; SPANS, answer: one for each span; COPY, IDS: one
+        sums; /* RANGES and answer: one for each range, or one in all; SPANS, answer: one for each span; COPY, IDS: one
                  of all own rows, in place of their ids. Its low 32 bits count. Answer: the same, when the partner's differs */
-    struct rf_slice ids;  /* IDS, COPY: rf_row_id_at, ascending */
+    struct rf_slice ids;    /* IDS, COPY: rf_row_id_at, ascending */
     struct rf_slice wanted; /* IDS, COPY, answer: one bit for each id */
     struct rf_slice rows;   /* IDS, COPY, answer; ROWS: encoded rows */
 };

@@ -58,7 +58,7 @@ struct rf_repair_pair *rf_repair_pair(const struct rf_repair *repair, uint64_t t
 {
     uint32_t at = seek_pair(repair, table, partner);
     bool     found = at < repair->n_pairs && repair->pairs[at].status.table == table &&
-                 repair->pairs[at].status.partner == partner;
+                     repair->pairs[at].status.partner == partner;
     return found ? &repair->pairs[at] : NULL;
 }
 

@@ -60,7 +60,7 @@ struct rf_repair_pair {
     uint64_t                old_end;    /* the pass ends at this mark */
     uint64_t                old_due_us; /* the pass rests until then, after lost ranges */
     bool
-             wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
+        wanted; /* the first comparison, or one that an operator wants: now, whichever side begins otherwise … */
     bool     full;         /* … of all rows, whatever marks exist */
     uint32_t full_next;    /* shared ranges that the full one has behind it */
     uint32_t first_shared; /* where its ranges begin in the table's `shared` */

@@ -211,7 +211,7 @@ static struct rf_repair_table *with_same_owners(const struct rf_control *control
 {
     struct rf_repair_table *before = rf_repair_find(&control->repair, table->id);
     bool                    same = before != NULL && view->epoch != 0 && before->layout != 0 &&
-                before->layout == table->layout;
+                                   before->layout == table->layout;
     return same ? before : NULL;
 }
 

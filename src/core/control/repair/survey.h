@@ -51,7 +51,7 @@ struct rf_survey {
     bool failed;  /* a partition could not answer */
     bool differs; /* … because it has not got the map of the operation's layout yet */
     bool
-         lost; /* rows of these spans may be missing here: IDS and ROWS are not complete, and all SUMS are RF_SUM_LOST */
+        lost; /* rows of these spans may be missing here: IDS and ROWS are not complete, and all SUMS are RF_SUM_LOST */
     bool more; /* there are more ids or rows than were asked for; of sums: they are incomplete */
     struct rf_buf
         found; /* SCAN: sums, ids or rows; GET_MARKS: u64 for each span, the lowest of all partitions;

@@ -21,9 +21,9 @@ struct rf_copy_work {
     bool            owns; /* the node is one of the owners before; else all of them are partners */
     bool            records; /* not the table's rows, but the records of idempotency keys there */
     bool
-         only_promises; /* with `records`: the copy for another table brings them, so this one only asks for the partners' promises */
-    bool lost_too;      /* partners give what they have, also where they have lost rows */
-    bool fills;         /* the node has lost nothing, but has missed rows of a restore */
+        only_promises; /* with `records`: the copy for another table brings them, so this one only asks for the partners' promises */
+    bool lost_too;     /* partners give what they have, also where they have lost rows */
+    bool fills;        /* the node has lost nothing, but has missed rows of a restore */
     /* Partners beyond the needed ones are asked too, while they answer: only a counter's performer may know that it has counted. */
     bool asks_spares;
     bool of_volatile; /* if all partners answer and too few are whole, the rest is given up */
@@ -74,7 +74,7 @@ struct rf_copy {
     struct rf_buf after_key, last_key, through_key;
     /* With key groups: */
     struct rf_buf
-                        own_keys; /* the keys of `own` and some more (rf_keyed_id_next), since ids do not say where rows lie */
+        own_keys; /* the keys of `own` and some more (rf_keyed_id_next), since ids do not say where rows lie */
     struct rf_buf       answered;   /* with `more`: ids of those up to `through_key`, ascending */
     uint32_t            max_own;    /* about so many own rows are listed for a chunk */
     bool                was_behind; /* partners gave rows of the last chunk */

@@ -29,8 +29,8 @@ static const struct rf_member *next_member(struct rf_control *control)
     while (self_of(control)->member < ring->n_members) {
         const struct rf_member *member = &ring->members[self_of(control)->member++];
         bool                    gone = member->state == RF_MEMBER_LEFT ||
-                    (member->state == RF_MEMBER_LEAVING &&
-                     !rf_members_can_answer(&control->members, member->node));
+                                       (member->state == RF_MEMBER_LEAVING &&
+                                        !rf_members_can_answer(&control->members, member->node));
         if (!gone && member->node != control->config.self.node) {
             return member;
         }

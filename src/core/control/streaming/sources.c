@@ -27,8 +27,8 @@ static uint8_t count_needed(const struct rf_table *table, uint32_t set, uint32_t
         quorum = owners / 2 + 1; /* a restored row may be on only a majority */
     }
     /* If a table with a global quorum has lost most of its replicas with a region, any remaining replica may hold the only copy of a write. */
-    bool is_remnant = table->side[0].regions.n != 0 &&
-                      table->side[0].regions.scope == RF_QUORUM_GLOBAL && owners < quorum;
+    bool     is_remnant = table->side[0].regions.n != 0 &&
+                          table->side[0].regions.scope == RF_QUORUM_GLOBAL && owners < quorum;
     uint32_t needed = rf_meeting(owners, is_remnant ? 1 : work.records ? owners / 2 + 1 : quorum);
     needed -= work.moves && work.owns; /* this node has lost no data, so it counts as one source */
     return (uint8_t)(needed < n_partners ? needed : n_partners);

@@ -98,7 +98,7 @@ void rf_calls_answer(struct rf_control *control, const struct rf_member *caller)
 const char *rf_calls_caller(const struct rf_control *control)
 {
     const struct rf_calls *self = &control->calls;
-    bool                   lately = self->called_us != 0 &&
+    bool lately = self->called_us != 0 &&
                   control->now.mono_us - self->called_us < control->config.dead_after_us;
     return lately ? self->caller : NULL;
 }

@@ -14,7 +14,7 @@ struct rf_commands {
     struct rf_waiting_command {
         struct rf_map_command command;
         uint64_t              until_us;
-    } * list; /* RF_COMMANDS_MAX; NULL until one has to wait */
+    }       *list; /* RF_COMMANDS_MAX; NULL until one has to wait */
     uint32_t n;
 };
 

@@ -40,7 +40,7 @@ static void tell_departed(struct rf_control *control)
 {
     struct rf_buf *body = make_body(control, true);
     bool           is_recent = rf_control_split(control) != NULL ||
-                     control->now.mono_us - control->calls.began_us < RF_DEPARTED_US;
+                               control->now.mono_us - control->calls.began_us < RF_DEPARTED_US;
     for (uint32_t i = 0; i < rf_calls_n_departed(&control->calls) && body != NULL; i++) {
         const struct rf_departed *one = &control->calls.departed[i];
         if (!is_address_in_use(&control->members, one->member.peer_addr)) {
@@ -117,7 +117,7 @@ void rf_split_message(struct rf_control *control, const struct rf_message *messa
 const char *rf_control_split(const struct rf_control *control)
 {
     const struct rf_split *self = &control->split;
-    bool                   is_heard = self->heard_us != 0 &&
+    bool is_heard = self->heard_us != 0 &&
                     control->now.mono_us - self->heard_us < 2 * control->config.dead_after_us;
     return is_heard && !is_gone(control, control->config.self.node) ? self->peer : NULL;
 }

@@ -43,7 +43,7 @@ struct rf_slice rf_api_body_as_yaml(struct rf_slice body, struct rf_buf *space)
 {
     json_t *root = may_have_surrogate_or_null(body) ? rf_api_body_parse(body, YAML_BODY_MAX) : NULL;
     bool    written = root != NULL && json_dump_callback(root, append, space, JSON_COMPACT) == 0 &&
-                   !space->failed;
+                      !space->failed;
     json_decref(root);
     return written ? rf_buf_slice(space) : body;
 }

@@ -127,8 +127,8 @@ static void on_readiness(void *user, uint64_t node, struct rf_slice body)
     bool                 is_ready = has_text(answer, "status", "ready");
     const char          *why =
         is_ready || body.size == 0
-                     ? "does not respond"
-                     : describe_not_ready(json_string_value(json_object_get(answer, "reason")));
+            ? "does not respond"
+            : describe_not_ready(json_string_value(json_object_get(answer, "reason")));
     json_decref(answer);
     if (is_ready && rf_relay_get(call->host, node, rf_slice_str("/admin/v1/health"),
                                  rf_buf_slice(&call->credentials),

@@ -35,7 +35,7 @@ static void put_setting(struct rf_buf *body, const struct rf_setting *row, const
         break;
     case RF_SET_INT:
     case RF_SET_VERSION:
-        rf_json_u64(body, row->path, (uint64_t) * (const int64_t *)value);
+        rf_json_u64(body, row->path, (uint64_t)*(const int64_t *)value);
         break;
     case RF_SET_SIZE:
     case RF_SET_TIME:

@@ -204,7 +204,7 @@ struct rf_not_ready rf_verdict_cut_off(struct rf_shard_host *host)
 {
     struct rf_not_ready reason = rf_api_not_ready(host);
     const char         *word = reason.word == NULL ? "" : reason.word;
-    bool                knows = rf_shard_view(host->shard) != NULL &&
+    bool knows = rf_shard_view(host->shard) != NULL &&
                  (strcmp(word, "draining") == 0 || strcmp(word, "read_only") == 0 ||
                   strcmp(word, "clock_offset") == 0 || strcmp(word, "refilling") == 0 ||
                   strcmp(word, "rebuilding") == 0);

@@ -132,7 +132,7 @@ static void mark_silent(struct rf_feed *feed, bool skips_overdue)
 {
     for (uint32_t i = 0; i < feed->round.view->ring->n_members; i++) {
         struct rf_feed_member *member = &feed->cursor.members[i];
-        bool                   is_silent = !rf_shard_alive(feed->host->shard, (uint16_t)i) ||
+        bool is_silent = !rf_shard_alive(feed->host->shard, (uint16_t)i) ||
                          (skips_overdue && rf_relay_is_overdue(feed->host, member->node));
         member->log = is_silent ? RF_FEED_SILENT : RF_FEED_UNASKED;
     }
@@ -194,9 +194,9 @@ static bool take_key(struct rf_feed_round *round, struct rf_slice change)
     struct rf_slice          key[2] = {0};
     size_t                   before = round->keys.size;
     rf_put_u16(&round->keys, 0);
-    bool is_key = rf_scan_members(change, forms, 2, key) &&
-                  (key[0].size != 0 ? rf_feed_take_text(key[0], &round->keys)
-                                    : rf_base64_append(rf_feed_unquoted(key[1]), &round->keys));
+    bool   is_key = rf_scan_members(change, forms, 2, key) &&
+                    (key[0].size != 0 ? rf_feed_take_text(key[0], &round->keys)
+                                      : rf_base64_append(rf_feed_unquoted(key[1]), &round->keys));
     size_t size = round->keys.size - before - 2;
     if (!is_key || round->keys.failed || size == 0 || size > RF_KEY_MAX) {
         round->keys.size = before;

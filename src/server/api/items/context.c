@@ -123,7 +123,7 @@ struct rf_result rf_context_take(struct rf_slice text, const struct rf_context_s
     uint8_t bytes[TEXT_MAX / 4 * 3 + 3];
     size_t  size = 0;
     bool    ok = take_text(text, bytes, &size) && size >= 2 + TAG && bytes[0] == FORMAT &&
-              size == 2 + (size_t)bytes[1] * ENTRY + TAG;
+                 size == 2 + (size_t)bytes[1] * ENTRY + TAG;
     if (!ok || rf_load_le(bytes + size - TAG, 8) != tag_of(rf_slice(bytes, size - TAG), scope)) {
         return rf_result(RF_CONTEXT_INVALID);
     }

@@ -49,7 +49,7 @@ bool rf_api_watch_keeps_waiting(struct rf_item_op *op, enum rf_rc rc, const char
     struct rf_shard_host *host = op->exchange->host;
     struct rf_time        now = rf_loop_now(&host->base.loop);
     bool                  waits = op->exchange->conn != NULL && now.mono_us < watch->ends_us &&
-                 !atomic_load(&host->base.server->draining);
+                                  !atomic_load(&host->base.server->draining);
     rf_assert(watch != NULL && watch->op == op);
     uint64_t read_us = now.mono_us + AGAIN_US + (op->item >> 8) % SPREAD_US;
     if (rc == RF_OK ? strcmp(tag, watch->after) != 0 : !watch->has_read || !rf_rc_retryable(rc)) {

@@ -39,12 +39,12 @@ static void mail_frame(struct rf_control_host *host, uint32_t to, enum rf_mail_k
     rf_assert(to < host->base.server->n_shards);
     struct rf_blob *blob = rf_message_frame(&effect->as.message);
     struct rf_mail  mail = {
-         .kind = kind,
-         .as.frame = {.node = effect->node,
-                      .link = effect->as.message.link,
-                      .blob = blob,
-                      .text = effect->text,
-                      .lane = lane_of(&effect->as.message)},
+        .kind = kind,
+        .as.frame = {.node = effect->node,
+                     .link = effect->as.message.link,
+                     .blob = blob,
+                     .text = effect->text,
+                     .lane = lane_of(&effect->as.message)},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);

@@ -285,7 +285,7 @@ void rf_server_keep_crl(const struct rf_server *server, const struct rf_node_con
     snprintf(path, sizeof(path), "%s/" RF_CRL_HISTORY_FILE, dir);
     struct rf_result result = rf_whole_file_read(rf_fs_posix(), config->tls.crl, &crl);
     bool             is_kept = rf_ok(rf_whole_file_read(rf_fs_posix(), path, &kept)) &&
-                   rf_slice_eq(rf_buf_slice(&crl), rf_buf_slice(&kept));
+                               rf_slice_eq(rf_buf_slice(&crl), rf_buf_slice(&kept));
     /* A file that has changed since its check is left to the next reload. */
     if (rf_ok(result) && !is_kept && digest_files(config) == server->watched.taken) {
         result = rf_whole_file_write(rf_fs_posix(), dir, RF_CRL_HISTORY_FILE, rf_buf_slice(&crl));

@@ -216,9 +216,9 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
 {
     struct rf_catalog   *catalog = &host->base.server->catalog;
     struct rf_table_def *def = fit(catalog, change, entry, n_owners);
-    enum rf_rc           rc = def == NULL
-                                  ? RF_NO_MEMORY
-                                  : rf_table_check(catalog, entry, def, n_owners, ret_command, ret_why);
+    enum rf_rc rc = def == NULL
+                        ? RF_NO_MEMORY
+                        : rf_table_check(catalog, entry, def, n_owners, ret_command, ret_why);
     if (rc == RF_OK &&
         ((ret_command->command == RF_TOPOLOGY_RESHAPE &&
           (!rf_table_is_readable(host, entry->name, ret_why) ||

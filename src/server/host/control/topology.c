@@ -610,8 +610,8 @@ static void describe(const struct rf_map *map, struct rf_buf *text)
     for (uint32_t i = 0; i < map->n; i++) {
         const struct rf_map_member *member = &map->members[i];
         const char *former = member->instead_of == 0 ? "" : rf_map_name(map, member->instead_of);
-        bool        comes = moving ? member->state == RF_MEMBER_ARRIVING
-                                   : member->plan == RF_PLAN_JOIN || member->plan == RF_PLAN_REPLACE;
+        bool comes = moving ? member->state == RF_MEMBER_ARRIVING
+                            : member->plan == RF_PLAN_JOIN || member->plan == RF_PLAN_REPLACE;
         bool goes = moving ? member->state == RF_MEMBER_LEAVING : member->plan == RF_PLAN_LEAVE;
         if ((!comes && !goes) || (goes && rf_topology_is_replaced(map, member->node))) {
             continue;

@@ -38,9 +38,9 @@ struct rf_topology_ask {
     bool moves; /* set when a definition has begun a step */
     /* Called at the end, on the control thread: writes the answer. */
     void (*write)(struct rf_control_host *host, struct rf_topology_ask *ask);
-    enum rf_rc rc;       /* RF_OK; RF_NODE_NOT_FOUND, RF_CONFLICT, RF_QUORUM_UNAVAILABLE … */
-    char       why[320]; /* … with a sentence */
-    struct rf_table_change table; /* of a DEFINE; the sender frees it */
+    enum rf_rc             rc; /* RF_OK; RF_NODE_NOT_FOUND, RF_CONFLICT, RF_QUORUM_UNAVAILABLE … */
+    char                   why[320]; /* … with a sentence */
+    struct rf_table_change table;    /* of a DEFINE; the sender frees it */
     /* Private to topology.c. */
     uint32_t                n_given;
     uint64_t                ticket;  /* of the command under way; 0: none */

@@ -634,7 +634,7 @@ static struct rf_buf *room_on(struct rf_link *link, bool is_optional)
     if (link->state == LINK_UP) {
         size_t backlog = rf_conn_backlog(link->conn);
         bool   full = backlog > (is_optional ? OPTIONAL_MAX : BACKLOG_MAX) ||
-                    (backlog > PENDING_MAX && rf_headroom_for_requests() == 0);
+                      (backlog > PENDING_MAX && rf_headroom_for_requests() == 0);
         return full ? NULL : rf_conn_out(link->conn);
     }
     drop_stale_frames(link);
@@ -715,11 +715,11 @@ void rf_link_mail(struct rf_shard_host *host, uint32_t to, enum rf_mail_kind kin
     rf_bundle_encode(&frame, bundle);
     struct rf_blob *blob = rf_blob_end(&frame);
     struct rf_mail  mail = {
-         .kind = kind,
-         .as.frame = {.node = node,
-                      .link = bundle->messages[0]->link,
-                      .blob = blob,
-                      .is_optional = bundle->messages[0]->is_optional},
+        .kind = kind,
+        .as.frame = {.node = node,
+                     .link = bundle->messages[0]->link,
+                     .blob = blob,
+                     .is_optional = bundle->messages[0]->is_optional},
     };
     if (blob == NULL || !rf_thread_mail(&host->base, to, &mail)) {
         rf_blob_drop(blob);

@@ -145,7 +145,7 @@ uint64_t rf_watches_others(const struct rf_watches *watches, uint64_t table, str
     rf_assert(watches->n_prefixes <= RF_WATCH_PREFIXES);
     for (uint32_t i = 0; i < watches->n_prefixes; i++) {
         const struct rf_watch_prefix *place = &watches->prefixes[i];
-        bool                          has = place->table == table && place->bytes != NULL &&
+        bool has = place->table == table && place->bytes != NULL &&
                    rf_slice_starts_with(key, rf_slice(place->bytes, place->size));
         bool free =
             place->until_us <= now_us; /* another prefix may take it before the row is stored */

@@ -83,16 +83,16 @@ struct rf_inbox {
 };
 
 struct rf_thread {
-    struct rf_server       *server;
-    uint32_t                number;
-    struct rf_loop          loop;
-    struct rf_bell          wake;
-    bool                   *to_wake; /* by number of the thread: it has got mail in this turn */
-    uv_timer_t              timer;   /* for the machine's wake_at */
-    uint64_t                timer_at_us;
-    struct rf_inbox        *inbox;          /* by number of the sending thread */
-    _Atomic uint64_t        overflow_bytes; /* of mail that is on its way here as tasks */
-    uv_thread_t             thread;
+    struct rf_server *server;
+    uint32_t          number;
+    struct rf_loop    loop;
+    struct rf_bell    wake;
+    bool             *to_wake; /* by number of the thread: it has got mail in this turn */
+    uv_timer_t        timer;   /* for the machine's wake_at */
+    uint64_t          timer_at_us;
+    struct rf_inbox  *inbox;          /* by number of the sending thread */
+    _Atomic uint64_t  overflow_bytes; /* of mail that is on its way here as tasks */
+    uv_thread_t       thread;
     struct rf_task *_Atomic tasks; /* sent to this thread, newest first */
     /* Called on this thread. */
     void (*on_mail)(struct rf_thread *thread, struct rf_mail *mail);

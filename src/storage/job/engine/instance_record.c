@@ -136,7 +136,7 @@ static void end_retire(struct rf_jobs *jobs, struct rf_job *job, struct rf_resul
     }
     for (uint32_t i = 0; i < part->engine.n_export; i++) {
         rf_part_insert(part, part->engine.export[i]);
-        rf_recent_cut(&part->recent, rf_sst_max_hlc(part->engine.export[i] -> sst));
+        rf_recent_cut(&part->recent, rf_sst_max_hlc(part->engine.export[i]->sst));
     }
     rf_mem_free((void *)part->engine.export);
     for (uint32_t i = 0; i < part->n_files; i++) {
@@ -172,7 +172,7 @@ static struct rf_job *begin_retire(struct rf_jobs *jobs, struct rf_part *part)
     struct rf_instance_job *self = &job->as.instance;
     self->edits[0] = (struct rf_edit){.kind = RF_EDIT_INSTANCE, .table = part->table->id};
     for (uint32_t i = 0; i < part->engine.n_export; i++) {
-        self->edits[self->n_edits++] = rf_edit_of(rf_sst_info(part->engine.export[i] -> sst));
+        self->edits[self->n_edits++] = rf_edit_of(rf_sst_info(part->engine.export[i]->sst));
     }
     /* Record the loss only in this commit, with the salvaged rows. The rebuild must see them, to remove those whose tombstones the other replicas have
      * purged. */

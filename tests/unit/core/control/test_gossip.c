@@ -209,8 +209,8 @@ static void half_dies_at_once(void **state)
     struct rf_control *control = cluster->controls[0];
     struct rf_event    tick = {.kind = RF_EV_TICK};
     struct rf_event    leave = {
-           .kind = RF_EV_TOPOLOGY,
-           .as.topology = {.command = RF_TOPOLOGY_LEAVE, .ticket = 1, .node = node_id(2)}};
+        .kind = RF_EV_TOPOLOGY,
+        .as.topology = {.command = RF_TOPOLOGY_LEAVE, .ticket = 1, .node = node_id(2)}};
     uint64_t wake_us = 0;
     send_members(cluster, 0, 1200, 1200);
     for (uint32_t second = 0; second < 14; second++) {

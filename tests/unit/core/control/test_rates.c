@@ -59,9 +59,9 @@ static void rates_have_limits(void **state)
     assert_int_equal(RF_RATES_MAX, cluster->controls[0]->rates.n);
     for (size_t n = 0; n < 12; n++) {
         static const uint8_t body[12] = {LIMIT, 0, 0, 0, 0, 0, 0, 0, 255, 255, 255, 255};
-        struct rf_event      event = {.kind = RF_EV_MESSAGE,
-                                      .as.message = {.kind = n % 2 == 0 ? RF_MSG_RATE : RF_MSG_RATE_ACK,
-                                                     .body = rf_slice(body, n)}};
+        struct rf_event event = {.kind = RF_EV_MESSAGE,
+                                 .as.message = {.kind = n % 2 == 0 ? RF_MSG_RATE : RF_MSG_RATE_ACK,
+                                                .body = rf_slice(body, n)}};
         set_sender(&event, 1);
         step(cluster, 2, &event);
         lose_all(cluster);

@@ -7,7 +7,7 @@ static bool is_replica(const struct bench *bench, uint32_t node, const char *key
 {
     const struct rf_table *table = rf_view_table_by_id(bench->view, TABLE);
     const uint16_t        *replicas = rf_view_replicas(
-               bench->view, table, rf_ring_token(bench->view->ring->seed, rf_slice_str(key)));
+        bench->view, table, rf_ring_token(bench->view->ring->seed, rf_slice_str(key)));
     for (uint32_t r = 0; r < table->side[0].copies; r++) {
         if (bench->view->ring->members[replicas[r]].node == test_node_id(node)) {
             return true;

@@ -190,7 +190,7 @@ static void answer_row(struct bench *bench, uint32_t node, enum rf_store_status 
         .present = bench->traced[node], .from = RF_TRACE_FILE, .file = 40 + node};
     uint8_t bytes[RF_TRACE_SIZE];
     bool    write = status == RF_STORE_STORED || status == RF_STORE_NEWER ||
-                 (status >= RF_STORE_PROMISED && status <= RF_STORE_OVERTAKEN);
+                    (status >= RF_STORE_PROMISED && status <= RF_STORE_OVERTAKEN);
     assert_true(bench->asked[node] != NOT_ASKED);
     if (status == RF_STORE_FOUND) {
         row.key = rf_slice_str(bench->key);

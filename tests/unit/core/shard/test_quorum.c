@@ -139,7 +139,7 @@ static void cannot_say(struct bench *bench, uint64_t node)
                                        .from = node,
                                        .request_id = bench->id};
     struct rf_store_done    done = {
-           .kind = RF_STORE_READ, .status = RF_STORE_CANNOT_SAY, .tag = bench->id};
+        .kind = RF_STORE_READ, .status = RF_STORE_CANNOT_SAY, .tag = bench->id};
     if (node == SELF) {
         step(bench, (struct rf_event){.kind = RF_EV_STORED, .as.stored = done});
     } else {
