@@ -54,9 +54,9 @@ var (
 // Error returns the message, with access tokens masked and terminal control characters escaped.
 func (e *Error) Error() string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("ringfort: %s (%s)", e.Detail, either(e.Code, fmt.Sprint(e.Status))))
+	fmt.Fprintf(&text, "ringfort: %s (%s)", e.Detail, either(e.Code, fmt.Sprint(e.Status)))
 	for _, field := range e.Fields {
-		text.WriteString(fmt.Sprintf("; %s: %s", field.Pointer, field.Detail))
+		fmt.Fprintf(&text, "; %s: %s", field.Pointer, field.Detail)
 	}
 	escape := func(found string) string { return fmt.Sprintf(`\u%04x`, []rune(found)[0]) }
 	return controls.ReplaceAllStringFunc(tokens.ReplaceAllString(text.String(), "rft_***"), escape)

@@ -87,8 +87,6 @@ type IncrOptions struct {
 }
 
 // Bound returns a pointer to n, for IncrOptions.Min and Max.
-//
-//go:fix inline
 func Bound(n int64) *int64 { return new(n) }
 
 // Incr adds to a number atomically, as Patch does, and returns the result. A missing number counts as 0.

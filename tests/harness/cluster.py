@@ -8,7 +8,6 @@ import functools
 import os
 import pathlib
 import re
-import select
 import signal
 import socket
 import ssl
@@ -227,16 +226,9 @@ def has_ended(node):
 
 
 def is_gone(pid):
-    """Has the last thread of the process ended? /proc shows a zombie earlier, while other threads still lock the data directory, and for as
+    """Has the last thread of the process ended? Its main thread is a zombie earlier, while other threads still lock the data directory, and for as
     long as nobody reaps it."""
-    try:
-        process = os.pidfd_open(pid)
-    except ProcessLookupError:
-        return True
-    with open(process, "rb", buffering=0):
-        ended = select.poll()
-        ended.register(process, select.POLLIN)
-        return bool(ended.poll(0))
+    return thread_states(pid) in ([], ["Z"])
 
 
 class Threads:
