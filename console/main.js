@@ -7,6 +7,7 @@ import {followEvents} from "./events.js";
 import {showJobs} from "./jobs.js";
 import {offerTables} from "./keys.js";
 import {showNodes} from "./nodes.js";
+import {showSlowRequests} from "./slow.js";
 import {showTables} from "./tables.js";
 import {showTraffic} from "./traffic.js";
 
@@ -54,6 +55,7 @@ function showPage() {
   for (const link of links) link.ariaCurrent = link === current ? "page" : null;
   for (const page of document.querySelectorAll("[data-page]")) page.hidden = `#${page.id}` !== current.hash;
   if (!byId("tables").hidden) showTables(status);
+  if (!byId("slow").hidden) showSlowRequests();
 }
 
 async function refresh() {

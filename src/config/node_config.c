@@ -172,6 +172,8 @@ const struct rf_setting rf_node_settings[] = {
      "log level: the lowest level of events that are logged"},
     {"log.format", RF_SET_CHOICE, AT(log.format), 0, 0, "logfmt", "logfmt", START,
      "format of the log"},
+    {"log.slow_request", RF_SET_TIME, AT(log.slow_request_ms), 0, DAY_MS, "500ms", NULL, LIVE,
+     "slow query log: requests for items that take at least this long are logged; 0 disables that"},
     {"audit.file", RF_SET_PATH, AT(audit.file), 0, RF_PATH_MAX, "", NULL, LIVE,
      "audit log file, which gets a line for each administrative call, each page of a backup or restore, "
      "and each 401 and 403"},

@@ -93,6 +93,7 @@ struct rf_node_config {
     struct {
         int64_t level; /* enum rf_log_level */
         int64_t format;
+        int64_t slow_request_ms;
     } log;
     struct rf_audit_config audit;
     struct {

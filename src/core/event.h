@@ -262,6 +262,35 @@ struct rf_event {
 #define RF_LACKING_MAX 3u
 
 /* How a client request ended. */
+/* What a coordinator has waited for. The time before each response is charged to the replica that sent it, and the time before a timeout to
+ * a replica that did not respond. */
+struct rf_waits {
+    uint64_t began_us;   /* when the coordinator started the operation; monotonic */
+    uint64_t disk_us;    /* for this node's storage */
+    uint64_t replica_us; /* for replicas on other nodes */
+    uint64_t replica;    /* id of the other node with the longest single wait; 0 if none */
+    uint64_t longest_us; /* that wait */
+};
+
+/* Adds the waits of a later step. */
+static inline void rf_waits_add(struct rf_waits *sum, const struct rf_waits *later)
+{
+    sum->disk_us += later->disk_us;
+    sum->replica_us += later->replica_us;
+    if (later->longest_us > sum->longest_us) {
+        sum->longest_us = later->longest_us;
+        sum->replica = later->replica;
+    }
+}
+
+/* Adds a wait for this node's own storage, or for another node. */
+static inline void rf_waits_charge(struct rf_waits *sum, bool is_own, uint64_t node, uint64_t us)
+{
+    rf_waits_add(sum,
+                 is_own ? &(struct rf_waits){.disk_us = us}
+                        : &(struct rf_waits){.replica_us = us, .replica = node, .longest_us = us});
+}
+
 struct rf_reply {
     uint64_t   client;
     enum rf_rc rc;              /* RF_OK, RF_ITEM_NOT_FOUND, RF_QUORUM_UNAVAILABLE, … */
@@ -282,8 +311,9 @@ struct rf_reply {
         next; /* listing: the next step begins at this token, behind row.key; row.value: encoded rows, all living */
     enum rf_page_end end; /* listing */
     /* A listing or a restore has failed: some of the nodes whose answers it lacks, or 0, and their enum rf_store_status. */
-    uint8_t  lacking_status[RF_LACKING_MAX];
-    uint64_t lacking[RF_LACKING_MAX];
+    uint8_t         lacking_status[RF_LACKING_MAX];
+    uint64_t        lacking[RF_LACKING_MAX];
+    struct rf_waits waits; /* all 0 if the operation was rejected before it started */
 };
 
 enum rf_effect_kind {

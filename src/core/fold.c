@@ -285,9 +285,23 @@ static bool begin_fold(struct rf_fold_queue *queue, struct rf_time now, struct r
     return true;
 }
 
+/* Adds the waits of a finished read or write to each patch that it was for. */
+static void note_waits(struct rf_fold_queue *queue, const struct rf_waits *waits)
+{
+    struct rf_patch *patch = queue->first;
+    for (uint32_t i = 0; i < queue->n_folded; i++, patch = patch->next) {
+        patch->waits.began_us =
+            patch->waits.began_us == 0 ? waits->began_us : patch->waits.began_us;
+        rf_waits_add(&patch->waits, waits);
+    }
+}
+
 bool rf_fold_next(struct rf_fold_queue *queue, const struct rf_table *table, struct rf_time now,
                   const struct rf_reply *reply, struct rf_client_op *ret_op)
 {
+    if (reply != NULL) {
+        note_waits(queue, &reply->waits);
+    }
     /* A queue is stale if its first update has waited far beyond the timeout, as happens only on a suspended node. The idempotency keys of its updates
      * may have expired, so they must not run. */
     bool is_stale = now.mono_us - queue->first->since_us > 3 * queue->patience_us;

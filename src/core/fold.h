@@ -38,7 +38,8 @@ struct rf_patch {
     struct rf_completion answer;
     struct rf_blob      *blob; /* holds answer.value; the host drops the reference */
     /* `answer` was recorded for the request of `alias_body`, so the host must convert answer.value to the form that this request wants. */
-    bool is_answer_of_alias;
+    bool            is_answer_of_alias;
+    struct rf_waits waits; /* of the reads and writes in which the patch took part */
     /* Private to fold.c. */
     struct rf_patch *next;
     uint64_t         since_us;

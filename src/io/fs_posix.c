@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "io/clock.h"
 
 /* Beside the descriptor in a handle: the file system is one that keeps everything in memory. */
 #define IN_MEMORY (INT64_C(1) << 32)
@@ -172,10 +173,31 @@ static struct rf_result fs_pwrite(void *context, struct rf_file file, struct rf_
     return rf_result(RF_OK);
 }
 
+static struct rf_latency              syncs[RF_SYNC_KINDS];
+static thread_local enum rf_sync_kind own_kind;
+
+const struct rf_latency *rf_fs_posix_syncs(enum rf_sync_kind kind)
+{
+    return &syncs[kind];
+}
+
+void rf_fs_posix_mark_log_thread(void)
+{
+    own_kind = RF_SYNC_LOG;
+}
+
+static struct rf_result time_sync(int (*sync)(int fd), int fd)
+{
+    uint64_t         began_us = rf_clock_now().mono_us;
+    struct rf_result result = result_of(sync(fd));
+    rf_latency_add_shared(&syncs[own_kind], rf_clock_now().mono_us - began_us);
+    return result;
+}
+
 static struct rf_result fs_sync(void *context, struct rf_file file)
 {
     (void)context;
-    return result_of(fdatasync((int)file.handle));
+    return time_sync(fdatasync, (int)file.handle);
 }
 
 #define PUSH_AHEAD (UINT64_C(1) << 20) /* bytes that may be on their way to the disk */
@@ -267,7 +289,7 @@ static struct rf_result fs_sync_dir(void *context, const char *path)
     if (fd < 0) {
         return result_of_errno(errno);
     }
-    struct rf_result result = result_of(fsync(fd));
+    struct rf_result result = time_sync(fsync, fd);
     close(fd);
     return result;
 }

@@ -323,6 +323,7 @@ static bool start_threads(struct rf_server *server)
         return false;
     }
     rf_audit_file_init(&server->audit_file, &server->config);
+    rf_slow_log_init(&server->slow_log);
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_init(&server->shard_hosts[s], server, s, why))) {
             return fail_start(why);
@@ -405,6 +406,7 @@ static void stop(struct rf_server *server)
     rf_hooks_stop(server->catalog.hooks);
     rf_db_close(server->db);
     rf_change_log_close(server->change_log);
+    rf_slow_log_fini(&server->slow_log);
     rf_audit_file_fini(&server->audit_file);
     rf_catalog_fini(&server->catalog);
     rf_mem_free(server->watched.config);

@@ -4,12 +4,13 @@
 
 #include "core/hint.h"
 
-static struct rf_message *send(struct rf_shard *shard, const struct rf_slot *slot, uint64_t node,
+static struct rf_message *send(struct rf_shard *shard, struct rf_slot *slot, uint64_t node,
                                enum rf_message_kind kind)
 {
     struct rf_effect *effect = rf_effect_add(shard->out, RF_FX_SEND);
     uint64_t          left_us =
         slot->deadline_us > shard->now.mono_us ? slot->deadline_us - shard->now.mono_us : 0;
+    slot->waits_since_us = shard->now.mono_us;
     effect->node = node;
     struct rf_message *message = &effect->as.message;
     message->kind = kind;
@@ -50,10 +51,11 @@ bool rf_ask_abstains(const struct rf_shard *shard, const struct rf_slot *slot)
 
 /* While this node abstains, the operation gets a layout that its store refuses. The request then goes on without this replica, or
  * starts again, exactly as if another node had refused it. */
-static struct rf_store_op *store(struct rf_shard *shard, const struct rf_slot *slot,
+static struct rf_store_op *store(struct rf_shard *shard, struct rf_slot *slot,
                                  enum rf_store_kind kind)
 {
     struct rf_store_op *op = &rf_effect_add(shard->out, RF_FX_STORE)->as.store;
+    slot->waits_since_us = shard->now.mono_us;
     op->kind = kind;
     op->tag = rf_slot_id(shard, slot);
     op->table = slot->table->id;

@@ -77,9 +77,10 @@ struct rf_peer *rf_peer_of_replica(const struct rf_shard *shard, const struct rf
 
 /* ---- Answers -------------------------------------------------------------------------------- */
 
-void rf_peer_asked(struct rf_shard *shard, const struct rf_replica *replica)
+void rf_peer_asked(struct rf_shard *shard, struct rf_replica *replica)
 {
     rf_assert(replica->node != shard->config.node);
+    replica->sent_us = shard->now.mono_us;
     struct rf_peer *peer = rf_peer_of_replica(shard, replica);
     if (peer == NULL) { /* it has left since an earlier round of the request */
         shard->asked_left = true;

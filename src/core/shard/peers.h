@@ -40,7 +40,7 @@ struct rf_peer *rf_peer_of(const struct rf_shard *shard, uint64_t node);
 struct rf_peer *rf_peer_of_replica(const struct rf_shard *shard, const struct rf_replica *replica);
 
 /* A request goes to the replica, which is another node. */
-void rf_peer_asked(struct rf_shard *shard, const struct rf_replica *replica);
+void rf_peer_asked(struct rf_shard *shard, struct rf_replica *replica);
 void rf_peer_asked_read(struct rf_shard *shard, struct rf_replica *replica);
 /* It has answered something. */
 void rf_peer_responded(struct rf_shard *shard, const struct rf_replica *replica);

@@ -290,6 +290,23 @@ static bool is_busy_with_change(const struct rf_slot *slot, const struct rf_repl
 }
 
 /* A replica has answered a request of ours, which may have ended. */
+/* Notes how long a replica took to respond, also if the client already has its response. */
+static void time_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
+                        const struct rf_answer *answer)
+{
+    if (slot->state == RF_SLOT_RUNNING) {
+        rf_slot_charge_wait(shard, slot, replica->node);
+    }
+    if (answer->current && replica->sent_us != 0 && shard->config.round_trips != NULL) {
+        enum rf_trip_kind kind = slot->op.kind == RF_CLIENT_LIST ? RF_TRIP_LIST
+                                 : answer->to_write              ? RF_TRIP_WRITE
+                                                                 : RF_TRIP_READ;
+        rf_round_trips_add(shard->config.round_trips, slot->view->ring->n_members, replica->node,
+                           kind, shard->now.mono_us - replica->sent_us);
+        replica->sent_us = 0;
+    }
+}
+
 static void route_answer(struct rf_shard *shard, uint64_t id, uint64_t node,
                          struct rf_answer *answer)
 {
@@ -298,6 +315,7 @@ static void route_answer(struct rf_shard *shard, uint64_t id, uint64_t node,
     if (replica != NULL && (slot->state == RF_SLOT_RUNNING || slot->state == RF_SLOT_ANSWERED)) {
         rf_peer_responded(shard, replica);
         answer->current = rf_id_unpack(id).attempt == slot->attempt % RF_ID_ATTEMPTS;
+        time_answer(shard, slot, replica, answer);
         slot->has_refilling = slot->has_refilling || answer->is_refilling;
         if (answer->status == RF_STORE_DIFFERS) {
             slot->may_start_again = true;

@@ -8,6 +8,7 @@
 
 #include "core/event.h"
 #include "core/request_id.h"
+#include "core/shard/round_trips.h"
 
 struct rf_shard;
 
@@ -26,7 +27,8 @@ struct rf_shard_config {
     uint64_t hints_max_bytes;       /* kept by this shard for one target; 0: no limit */
     uint64_t
         hlc_ceiling; /* highest durable ceiling of all shards (rf_highest_ceiling); 0 at the first start */
-    uint64_t rng_seed;
+    uint64_t               rng_seed;
+    struct rf_round_trips *round_trips; /* borrowed; the machine only writes it. May be NULL */
 };
 
 /* All memory is allocated here. Returns RF_OK or RF_NO_MEMORY. */

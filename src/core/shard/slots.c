@@ -174,6 +174,7 @@ struct rf_slot *rf_slot_acquire(struct rf_shard *shard)
     slot->generation = generation;
     slot->state = RF_SLOT_RUNNING;
     slot->deadline_us = shard->now.mono_us + shard->config.request_timeout_us;
+    slot->waits.began_us = slot->waits_since_us = shard->now.mono_us;
     append(slots, slot);
     shard->stats.in_flight++;
     return slot;
@@ -219,6 +220,25 @@ static void name_lacking(const struct rf_slot *slot, struct rf_reply *reply)
     }
 }
 
+void rf_slot_charge_wait(const struct rf_shard *shard, struct rf_slot *slot, uint64_t node)
+{
+    rf_waits_charge(&slot->waits, node == shard->config.node, node,
+                    shard->now.mono_us - slot->waits_since_us);
+    slot->waits_since_us = shard->now.mono_us;
+}
+
+/* Charges the end of a request that has timed out to a replica that still owes a response, preferably this node. */
+static void charge_timeout(const struct rf_shard *shard, struct rf_slot *slot)
+{
+    uint64_t node = 0;
+    for (uint32_t r = 0; r < slot->n && node != shard->config.node; r++) {
+        node = rf_replica_waits(&slot->replicas[r]) ? slot->replicas[r].node : node;
+    }
+    if (node != 0) {
+        rf_slot_charge_wait(shard, slot, node);
+    }
+}
+
 void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
                    const struct rf_row *row)
 {
@@ -226,6 +246,9 @@ void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
     uint32_t group = slot->acks.in[0] >= slot->needed.in[0] && slot->size.in[1] != 0;
     rf_assert(slot->state != RF_SLOT_FREE && slot->state != RF_SLOT_ANSWERED);
     rf_assert(rc != RF_OK || row != NULL);
+    if (slot->waits_since_us != shard->now.mono_us) {
+        charge_timeout(shard, slot);
+    }
     slot->state = RF_SLOT_ANSWERED;
     append_late(&shard->slots, slot);
     struct rf_effect *effect = rf_effect_add(shard->out, RF_FX_REPLY);
@@ -238,6 +261,7 @@ void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
         .acked = slot->acks.in[group],
         .needed = slot->needed.in[group],
         .dot = slot->dot,
+        .waits = slot->waits,
         .is_degraded = slot->op.kind == RF_CLIENT_LIST && slot->as.list.is_degraded,
         .next = slot->op.kind != RF_CLIENT_LIST ? 0 : slot->as.list.next,
         .end = slot->op.kind != RF_CLIENT_LIST ? RF_PAGE_WINDOW : slot->as.list.end,

@@ -44,10 +44,12 @@ struct rf_counts {
 struct rf_replica {
     uint64_t node;
     uint64_t asked_us; /* reads: when; 0: no answer is waited for */
-    uint16_t member;   /* index in the shard's view; RF_NO_MEMBER: it is no member any more */
-    uint8_t  state;    /* enum rf_replica_state */
-    uint8_t  status;   /* of its answer: enum rf_store_status */
-    uint8_t  groups;   /* RF_OWNER_… */
+    uint64_t
+        sent_us; /* when the latest request without a response was sent to another node; 0 if none */
+    uint16_t member; /* index in the shard's view; RF_NO_MEMBER: it is no member any more */
+    uint8_t  state;  /* enum rf_replica_state */
+    uint8_t  status; /* of its answer: enum rf_store_status */
+    uint8_t  groups; /* RF_OWNER_… */
 
     /* Writes */
     bool
@@ -191,6 +193,8 @@ struct rf_slot {
     const struct rf_table    *table;
     uint64_t                  token;
     uint64_t                  deadline_us;
+    struct rf_waits           waits;
+    uint64_t waits_since_us; /* the last request to a replica, or the last response */
 
     struct rf_counts size;          /* replicas */
     struct rf_counts needed;        /* answers */
@@ -302,6 +306,9 @@ bool rf_slots_init(struct rf_slots *slots, uint32_t max);
 void rf_slots_fini(struct rf_slots *slots);
 /* Every invariant. Returns how many are in use. */
 uint32_t rf_slots_check(const struct rf_slots *slots);
+
+/* Charges the time since the slot's last request or response to this node's storage or to another node, in slot->waits. */
+void rf_slot_charge_wait(const struct rf_shard *shard, struct rf_slot *slot, uint64_t node);
 
 /* A slot in state RUNNING with everything else 0, and a deadline; NULL: all are taken by clients who wait. When
  * all are taken, the oldest one that only waits for late replicas is given up: one frozen replica keeps every

@@ -98,7 +98,7 @@ static const struct rf_field fields[] = {
     {"plugin", SOME_TEXT, "Name of the plugin."},
     {"commit", "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{16}$\"}",
      "Commit the plan for the plugin file with this `content_hash`."},
-    {"this_node", YES_NO, "`true` reloads only on the node that receives the request."},
+    {"this_node", YES_NO, "`true` limits the call to the node that receives the request."},
     {"full", YES_NO,
      "Full repair: compare all items, including those that an earlier repair found in sync."},
     {"accept_loss", YES_NO,

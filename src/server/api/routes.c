@@ -325,6 +325,17 @@ static const struct rf_route list[] = {
          "Each list has one value for each time in `at_ms`, or null where the value is unknown. Rates are summed "
          "over the nodes; the other values are the maximum over the nodes. The history begins when this node starts.",
      .answer = HISTORY},
+    {RF_HTTP_GET, "/admin/v1/slow-requests", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON,
+     rf_api_slow_requests, .id = "listSlowRequests", .shape = "SlowRequestList",
+     .summary = "List the latest slow requests of all nodes",
+     .text =
+         "The slow query log: the newest 100 requests for items, and syncs of the write-ahead log, that took at least "
+         "`log.slow_request`. The node queries all other nodes, and lists those that did not respond in `unreachable`.",
+     .query = "this_node",
+     .answer =
+         "{\"requests\":[{\"at_ms\":1769903999000,\"node\":\"n1\",\"operation\":\"putRawItem\",\"table\":\"carts\",\"status\":201,"
+         "\"duration_us\":1402100,\"queue_us\":80,\"disk_us\":1900,\"replica_us\":1400100,\"replica\":\"n3\","
+         "\"request\":\"4bf92f3577b34da6a3ce929d0e0e4736\",\"left_out\":0}],\"unreachable\":[]}"},
     {RF_HTTP_GET, "/admin/v1/nodes", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON, rf_api_node_list,
      .id = "listNodes", .shape = "NodeList",
      .summary = "List the nodes of the cluster, as this node sees them",
@@ -655,4 +666,5 @@ static const struct rf_route list[] = {
      .id = "getConsoleFile", .summary = "A script, style sheet or image of the console",
      .errors = of_file},
 };
+static_assert(sizeof(list) / sizeof(list[0]) <= RF_USAGE_ROUTES);
 const struct rf_routes rf_routes = {list, sizeof(list) / sizeof(list[0])};

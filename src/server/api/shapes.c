@@ -98,6 +98,12 @@ static const struct shape {
      "The fraction of a table's keys for which each kind of request would fail."},
     {"Obstacle", "node! text! seen_by",
      "A node whose state prevents the stop. With `seen_by`, the state is as that node sees it."},
+    {"SlowRequestList", "requests!:[SlowRequest] unreachable!:[text]",
+     "Slow requests, the newest first."},
+    {"SlowRequest",
+     "at_ms!:int node! operation! table!:text|null status!:int|null duration_us!:int queue_us!:int disk_us!:int replica_us!:int "
+     "replica!:text|null request!:text|null left_out!:int",
+     "A slow request, and where its time went. `left_out` counts the node's earlier slow requests that the rate limit has dropped."},
     {"History",
      "step_ms!:int at_ms!:[int] reads_per_second!:[number|null] writes_per_second!:[number|null] failures_per_second!:[number|null] "
      "p50_us!:[number|null] p99_us!:[number|null] cpu!:[number|null] disk_used!:[number|null]",

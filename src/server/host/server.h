@@ -14,6 +14,7 @@
 #include "server/host/threads/thread.h"
 #include "server/host/control/restored.h"
 #include "server/host/control/restored_rights.h"
+#include "server/host/shard/slow_log.h"
 #include "storage/db.h"
 
 /* ---- Tables ------------------------------------------------------------------------------- */
@@ -40,9 +41,15 @@ struct rf_live {
     int64_t             max_connections, max_connections_per_address;
     int64_t             header_timeout_ms, body_timeout_ms, idle_timeout_ms;
     int64_t             max_streams;
+    int64_t             slow_request_ms; /* 0: the slow-request log is disabled */
     struct rf_addresses cors_origins;
     struct rf_auth     *auth; /* one reference */
 };
+
+static inline bool rf_live_is_slow(const struct rf_live *live, uint64_t duration_us)
+{
+    return live->slow_request_ms != 0 && duration_us >= (uint64_t)live->slow_request_ms * 1000;
+}
 
 /* Files whose changes are noticed: certificates, keys, tokens (reload.c). The control thread's. */
 struct rf_watched {
@@ -80,6 +87,7 @@ struct rf_server {
     struct rf_db               *db;
     struct rf_change_log       *change_log; /* NULL: storage.change_log is off */
     struct rf_audit_file        audit_file;
+    struct rf_slow_log          slow_log;
     struct rf_catalog           catalog;
     struct rf_watched           watched;
     struct rf_tls_end           tls_end; /* of the files in use */

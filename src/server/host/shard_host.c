@@ -23,9 +23,23 @@
 #define LARGE_TURN_BYTES (UINT64_C(4) << 20) /* of large writes that share a group of the log */
 #define BUNDLE_GAP 24u /* effects that are searched for the next message of a bundle */
 
+/* A slow sync appears in the slow-request log, because it explains the slow writes that other nodes coordinate. */
+static void check_sync_time(struct rf_shard_host *host)
+{
+    uint64_t took_us = atomic_exchange(&host->log.took_us, 0);
+    if (rf_live_is_slow(&host->live, took_us)) {
+        rf_slow_log_add(&host->base.server->slow_log,
+                        &(struct rf_slow_entry){.at_ms = rf_loop_now(&host->base.loop).wall_ms,
+                                                .operation = "syncLog",
+                                                .duration_us = took_us,
+                                                .disk_us = took_us});
+    }
+}
+
 static void on_log_written(void *user)
 {
     struct rf_shard_host *host = user;
+    check_sync_time(host);
     if (!host->read_only && rf_store_read_only(host->store)) {
         host->read_only = true;
         rf_log(RF_LOG_ERROR, "wal_failed",
@@ -323,6 +337,7 @@ static struct rf_result make_machine(struct rf_shard_host *host)
         .idempotency_window_ms = rf_idempotency_window_ms(&server->config),
         .hints_max_bytes = HINTS_MAX_BYTES / server->n_shards,
         .hlc_ceiling = rf_highest_ceiling(own_version, &rows),
+        .round_trips = &host->round_trips,
         .rng_seed = server->run + host->base.number, /* ids that no former run has made */
     };
     host->effects = RF_NEW_ARRAY(struct rf_effect, EFFECTS_MAX);

@@ -80,11 +80,12 @@ struct rf_shard_host {
     struct rf_clients   *clients; /* from client_ops->open until client_ops->release */
     SSL_CTX             *https;   /* for new connections of clients */
     /* Of operations on items since the counters were last published, in microseconds. */
-    struct rf_histogram latencies;
-    struct rf_links     peers;
-    bool                drained;    /* serves no clients any more */
-    _Atomic uint8_t     data_state; /* enum rf_data_state of host/shard/missing_data.h */
-    _Atomic bool        has_writes; /* since the control thread last cleared it */
+    struct rf_histogram   latencies;
+    struct rf_round_trips round_trips;
+    struct rf_links       peers;
+    bool                  drained;    /* serves no clients any more */
+    _Atomic uint8_t       data_state; /* enum rf_data_state of host/shard/missing_data.h */
+    _Atomic bool          has_writes; /* since the control thread last cleared it */
     /* What other threads may read: a copy of the counters, renewed once a second. */
     uv_mutex_t                 published_lock;
     struct rf_shard_host_stats published;

@@ -326,6 +326,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
     if (status >= 400) {
         rf_usage_refusal(&host->clients->usage, exchange->principal, status);
     }
+    rf_timing_end(exchange, status);
     rf_audit_result(exchange, status);
     rf_audit_end(exchange, status);
     exchange->done = !exchange->flows;

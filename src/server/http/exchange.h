@@ -9,6 +9,7 @@
 #include "server/http/clients.h"
 #include "server/http/precondition.h"
 #include "server/http/router.h"
+#include "server/http/timing.h"
 
 #define RF_EXCHANGE_MAGIC 0x45584348u
 #define RF_ITEM_OP_MAGIC 0x49544f50u
@@ -119,6 +120,7 @@ struct rf_exchange {
     uint32_t n_refusals; /* requests directly behind it that were turned away: see crowd.h */
     uint32_t places;     /* kept for its operations in the machine's queue */
     uint64_t held;       /* bytes that count for the connection until it is answered */
+    struct rf_timing  timing;
     struct rf_item_op one;
     char              replicas[256]; /* names, for Ringfort-Replicas; "": not known */
     uint64_t          time_us;       /* for Ringfort-Time; 0: none */

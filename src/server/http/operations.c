@@ -421,6 +421,7 @@ void rf_http_reply(struct rf_shard_host *host, const struct rf_reply *reply)
     rf_assert(op->exchange->magic == RF_EXCHANGE_MAGIC && op->exchange->host == host);
     bool batch = op->exchange->batch.is;
     rf_crowd_leave(host, op->entered_us);
+    rf_timing_add(op->exchange, op->client.table, &reply->waits);
     op->exchange->batch.n_running -= batch;
     if (op->exchange->conn != NULL && rf_client_reads(op->client.kind)) {
         size_t size = rf_base64_size(reply->row.value.size);

@@ -245,6 +245,7 @@ void rf_receive_handle(struct rf_exchange *exchange)
     enum rf_rc             rc = RF_OK;
     char                   detail[200] = "";
     rf_assert(exchange->request != NULL);
+    rf_timing_start(exchange);
     if (incoming != NULL) {
         rc = check_access(exchange, detail); /* it may have been revoked meanwhile */
         exchange->body = rf_buf_slice(&incoming->body);

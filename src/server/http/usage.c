@@ -5,8 +5,6 @@
 
 #include "base/assert.h"
 
-const uint32_t rf_time_ends[RF_TIME_BUCKETS] = {
-    250, 500, 1000, 2500, 5000, 10000, 25000, 50000, 100000, 250000, 500000, 1000000, 2500000};
 const uint16_t rf_refusal_status[RF_REFUSAL_KINDS] = {401, 403, 429, 503, 507};
 
 /* Only the owner writes, so this needs no locked instruction. */
@@ -35,14 +33,18 @@ void rf_usage_time(struct rf_usage *usage, uint64_t table, enum rf_client_kind k
                    uint64_t us)
 {
     rf_assert((uint32_t)kind < 3);
-    struct rf_times *times = &times_of(usage, table)->by[kind][strong];
-    uint32_t         b = 0;
-    while (b < RF_TIME_BUCKETS && us > rf_time_ends[b]) {
-        b++;
-    }
-    rf_assert(b <= RF_TIME_BUCKETS);
-    add(&times->sum_us, us);
-    add(&times->buckets[b], 1);
+    rf_latency_add(&times_of(usage, table)->by[kind][strong], us);
+}
+
+void rf_usage_time_route(struct rf_usage *usage, uint32_t route, uint64_t us)
+{
+    rf_assert(route < RF_USAGE_ROUTES);
+    rf_latency_add(&usage->routes[route], us);
+}
+
+void rf_usage_count_slow(struct rf_usage *usage)
+{
+    add(&usage->n_slow, 1);
 }
 
 static struct rf_client_refusals *refusals_of(struct rf_usage *usage, const char *principal)

@@ -54,6 +54,7 @@ static void read_again(struct rf_watch *watch)
     watch->rests = false;
     watch->changed = false;
     watch->op->started_us = rf_loop_now(&watch->op->exchange->host->base.loop).mono_us;
+    rf_timing_start(watch->op->exchange);
     rf_exchange_repeat(watch->op);
 }
 
@@ -171,6 +172,7 @@ void rf_watch_rest(struct rf_item_op *op, uint64_t read_us)
     struct bucket   *bucket = bucket_of(op->exchange->host->clients->watches, op->item);
     rf_assert(watch->at != NULL);
     rf_assert(op->state == RF_OP_DONE && !watch->rests);
+    rf_timing_pause(op->exchange);
     watch->rests = true;
     watch->read_us = watch->changed ? 0 : read_us;
     expect(op->exchange->host, bucket, due(watch));

@@ -37,7 +37,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         config reload; table apply t.yaml; table apply t.yaml; table diff t.yaml; table diff t2.yaml; table ls; table show t; put k v --table t
         import --table t; get k --table t; ls --table t; watch k --table t --limit 1; export --table t; table stats t; role set r t --allow read; role ls
         token create a --role r; token ls; token revoke a; role rm r; token activate --all
-        status; health; hints; ring; ring locate k; ring plan; log level info; clock accept
+        status; health; slow; hints; ring; ring locate k; ring plan; log level info; clock accept
         flush; compaction start; compaction ls; repair pause; repair resume; repair start; repair status; repair history; snapshot create t --name s
         snapshot ls; storage verify {data}/snapshots/s; storage restore {data}/snapshots/s --data-dir restored; storage dump restored/identity; snapshot rm s
         backup create --to b; backup ls --from b; backup verify --from b; backup restore --from b --table t --as u; backup prune --from b --keep 1d

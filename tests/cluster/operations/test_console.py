@@ -4,6 +4,7 @@ import base64
 import contextlib
 import json
 import re
+import threading
 
 import pytest
 from harness.browser import chromium
@@ -139,13 +140,28 @@ def test_signing_in_and_out(browser, shared):
         assert browser.execute_script("return sessionStorage.length") == 0
 
 
+def test_slow_requests(browser, shared):
+    """The page shows another node's request after a refresh, with the replica for which it waited."""
+    n1, n2, n3 = shared.nodes
+    with console(browser, n1, shared.token) as page:
+        page.go("Slow requests")
+        page.shows("#slow-list", ".")
+        n3.freeze()
+        thaw = threading.Timer(2, n3.thaw)
+        thaw.start()
+        assert n2.put("late", "v", w=3).ok
+        thaw.join()
+        page.find("slow-refresh").click()
+        page.shows("#slow-list", r"n2 postItem default 201 .* n3 \w")
+
+
 def test_a_monitor_only_looks(browser, shared):
     """It gets no pages for keys and events. When its token is revoked, the console asks for another one."""
     node = shared.nodes[0]
     token = node.request("POST", "/admin/v1/tokens", json={"id": "looks", "role": "monitor"}).json()["token"]
     with console(browser, node, token) as page:
         page.shows("#verdict", "^Healthy")
-        assert page.text("nav") == "Overview Tables" and "read-only" in page.text("#who")
+        assert page.text("nav") == "Overview Tables Slow requests" and "read-only" in page.text("#who")
         assert node.request("DELETE", "/admin/v1/tokens/looks").ok
         page.shows("#refusal", "the token is not known")
         assert page.text("nav, #nodes") == ""

@@ -33,6 +33,7 @@ void        rf_api_clock_accept(struct rf_exchange *exchange);
 /* load.c */
 /* Appends the JSON field "figures" (load metrics) for the node with index `m` in the view, if that node is alive and has reported them. */
 void rf_api_put_figures(struct rf_buf *body, struct rf_shard_host *host, uint16_t m);
+void rf_api_slow_requests(struct rf_exchange *exchange);
 void rf_api_history(struct rf_exchange *exchange);
 void rf_api_node_history(struct rf_exchange *exchange);
 

@@ -10,6 +10,7 @@
 #include "server/host/control_host.h"
 #include "server/host/control/reload.h"
 #include "server/api/admin/engines.h"
+#include "server/api/admin/latency_metrics.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict.h"
 #include "server/host/shard/stats.h"
@@ -319,92 +320,6 @@ static void put_label(struct rf_buf *body, const char *name, const char *value)
     rf_buf_append_str(body, "\"");
 }
 
-/* Microseconds as seconds. */
-static void put_seconds(struct rf_buf *body, uint64_t us)
-{
-    rf_buf_printf(body, "%llu.%06llu", (unsigned long long)(us / 1000000),
-                  (unsigned long long)(us % 1000000));
-}
-
-/* One histogram: the times of one table, operation and consistency, on all threads. */
-static void put_times(struct rf_buf *body, const char *labels, const struct rf_server *server,
-                      uint64_t table, uint32_t kind, uint32_t strong)
-{
-#define NAME "ringfort_operation_duration_seconds"
-    uint64_t buckets[RF_TIME_BUCKETS + 1] = {0};
-    uint64_t sum_us = 0;
-    uint64_t count = 0;
-    for (uint32_t s = 0; s < server->n_shards; s++) {
-        const struct rf_usage *usage = &server->shard_hosts[s].clients->usage;
-        for (uint32_t t = 0; t <= RF_USAGE_TABLES; t++) {
-            const struct rf_times *times = &usage->tables[t].by[kind][strong];
-            if (atomic_load(&usage->tables[t].table) != table) {
-                continue;
-            }
-            sum_us += atomic_load(&times->sum_us);
-            for (uint32_t b = 0; b <= RF_TIME_BUCKETS; b++) {
-                buckets[b] += atomic_load(&times->buckets[b]);
-            }
-        }
-    }
-    for (uint32_t b = 0; b <= RF_TIME_BUCKETS; b++) {
-        count += buckets[b];
-    }
-    uint64_t below = 0;
-    rf_assert(kind < 3 && strong < 2);
-    for (uint32_t b = 0; b <= RF_TIME_BUCKETS && count != 0; b++) {
-        below += buckets[b];
-        rf_buf_append_str(body, NAME "_bucket{");
-        rf_buf_append_str(body, labels);
-        rf_buf_append_str(body, ",le=\"");
-        if (b == RF_TIME_BUCKETS) {
-            rf_buf_append_str(body, "+Inf");
-        } else {
-            put_seconds(body, rf_time_ends[b]);
-        }
-        rf_buf_append_str(body, "\"} ");
-        rf_buf_append_u64(body, below);
-        rf_buf_append_str(body, "\n");
-    }
-    if (count != 0) {
-        rf_buf_append_str(body, NAME "_sum{");
-        rf_buf_append_str(body, labels);
-        rf_buf_append_str(body, "} ");
-        put_seconds(body, sum_us);
-        rf_buf_append_str(body, "\n" NAME "_count{");
-        rf_buf_append_str(body, labels);
-        rf_buf_append_str(body, "} ");
-        rf_buf_append_u64(body, count);
-        rf_buf_append_str(body, "\n");
-    }
-}
-
-static void put_table_times(struct rf_buf *body, const struct rf_server *server, const char *name,
-                            uint64_t table)
-{
-    rf_assert(strlen(name) <= RF_NAME_MAX);
-    static const char *const kinds[] = {"get", "put", "delete"};
-    for (uint32_t i = 0; i < 6; i++) {
-        char labels[RF_NAME_MAX + 64];
-        snprintf(labels, sizeof(labels), "table=\"%s\",op=\"%s\",consistency=\"%s\"", name,
-                 kinds[i / 2], i % 2 == 0 ? "eventual" : "strong");
-        put_times(body, labels, server, table, i / 2, i % 2);
-    }
-}
-
-static void put_usage(struct rf_buf *body, const struct rf_server *server)
-{
-    const struct rf_server_table *table = NULL;
-    family(
-        body, NAME, "histogram",
-        "Latency of item operations, including those in batches. Tables beyond the first 32 are combined as table=\"(others)\".");
-    for (uint32_t at = 0; (table = rf_table_slots_next(&server->catalog.tables, &at)) != NULL;) {
-        put_table_times(body, server, table->config.table, table->policy.id);
-    }
-    put_table_times(body, server, "(others)", 0);
-}
-#undef NAME
-
 /* Returns the refusals of a client on all threads. */
 static uint64_t sum_refusals(const struct rf_server *server, const char *principal, uint32_t kind)
 {
@@ -617,7 +532,7 @@ static void answer_metrics(struct rf_exchange *exchange)
     put_cluster(&body, exchange->host, stats.store.expired_hints);
     rf_verdict_put_metrics(&body, exchange->host);
     put_requests(&body, &stats);
-    put_usage(&body, exchange->host->base.server);
+    rf_api_put_latency_metrics(&body, exchange->host);
     put_refusals(&body, exchange->host->base.server);
     put_metrics(&body, &stats);
     rf_api_metric(&body, "ringfort_storage_read_only",

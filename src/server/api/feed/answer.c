@@ -46,6 +46,7 @@ static void put_answer(struct rf_buf *body, struct rf_feed *feed)
 void rf_feed_answer(struct rf_feed *feed)
 {
     struct rf_buf body = {0};
+    rf_timing_add(feed->exchange, feed->table, &feed->own.timing.waits);
     if (feed->rc != RF_OK) {
         rf_exchange_problem(feed->exchange, feed->rc, feed->detail[0] == 0 ? NULL : feed->detail,
                             NULL);

@@ -34,6 +34,7 @@ static void drop_round(struct rf_feed *feed)
 
 static void pause_until(struct rf_feed *feed, uint64_t due_us)
 {
+    rf_timing_pause(feed->exchange);
     rf_feed_wake_at(feed, due_us < feed->ends_us ? due_us : feed->ends_us);
 }
 
@@ -73,6 +74,7 @@ static void on_wake(struct rf_item_op *timer)
     } else if (now_us >= feed->ends_us) {
         rf_feed_answer(feed);
     } else if (is_due) {
+        rf_timing_start(feed->exchange);
         begin_round(feed, false);
     } else {
         uint64_t paced_us = feed->round.began_us + PACE_US;
@@ -201,6 +203,7 @@ static void begin_round(struct rf_feed *feed, bool seeks_end)
     struct rf_time        now = rf_feed_now(feed);
     drop_round(feed);
     feed->has_caught_up = false;
+    feed->own.timing = (struct rf_timing){0};
     round->began_us = now.mono_us;
     round->view = rf_view_take((struct rf_view *)rf_shard_view(feed->host->shard));
     round->table = rf_view_table_by_id(round->view, feed->table);

@@ -188,6 +188,16 @@ void rf_feed_leave_late_logs(struct rf_feed *feed)
 
 /* ---- Pages ---- */
 
+/* For the slow-request log: charges the time since the round's previous page to the node whose page has arrived. */
+static void note_wait(struct rf_feed *feed, uint64_t node)
+{
+    struct rf_waits *waits = &feed->own.timing.waits;
+    waits->began_us = feed->round.began_us;
+    rf_waits_charge(waits, node == rf_db_node(feed->host->base.server->db), node,
+                    rf_feed_now(feed).mono_us - waits->began_us - waits->disk_us -
+                        waits->replica_us);
+}
+
 static bool take_key(struct rf_feed_round *round, struct rf_slice change)
 {
     static const char *const forms[] = {"key", "key_b64"};
@@ -276,6 +286,7 @@ static void on_page(void *user, uint64_t node, struct rf_slice body)
         return;
     }
     round->n_asked--;
+    note_wait(feed, node);
     bool is_json = rf_scan_members(body, names, N_NAMES, page);
     if (is_json && rf_slice_is(rf_feed_unquoted(page[CODE]), rf_rc_code(RF_CHANGE_LOG_OFF))) {
         fail_without_log(feed, member);

@@ -281,6 +281,7 @@ static void answer(struct rf_task *task, struct rf_thread *thread)
     const struct rf_patch      *patch = &call->queued.patch;
     const struct rf_completion *outcome = &patch->answer;
     (void)thread;
+    rf_timing_add(op->exchange, op->client.table, &patch->waits);
     rf_exchange_take_back(op, outcome->has_value ? outcome->value.size : 0);
     /* Always send Ringfort-Time if the table allows it, because a client takes a missing header to mean that the table no longer
      * accepts client timestamps. */

@@ -30,6 +30,7 @@ void rf_live_init(struct rf_live *live, const struct rf_node_config *config, str
         .header_timeout_ms = config->limits.header_timeout_ms,
         .body_timeout_ms = config->limits.body_timeout_ms,
         .idle_timeout_ms = config->limits.idle_timeout_ms,
+        .slow_request_ms = config->log.slow_request_ms,
         .max_streams = config->http.max_streams,
         .cors_origins = config->http.cors_origins,
         .auth = auth == NULL ? NULL : rf_auth_take(auth),

@@ -2,6 +2,7 @@
 
 #include "plugins/call/blame.h"
 #include "base/assert.h"
+#include "io/fs_posix.h"
 
 #define SLOW_US 2000u /* a write into the page cache that takes longer has waited for the disk */
 #define AVOID_US 1000000u /* after a slow write, the log thread writes all groups for so long */
@@ -12,13 +13,16 @@ static void log_main(void *argument)
 {
     struct rf_shard_log *log = argument;
     rf_blame_own_thread();
+    rf_fs_posix_mark_log_thread();
     for (;;) {
         uv_sem_wait(&log->work);
         if (atomic_load(&log->stop)) {
             return;
         }
         rf_assert(!atomic_load(&log->ended));
+        uint64_t began_ns = uv_hrtime();
         rf_store_log_run(log->store);
+        atomic_store(&log->took_us, (uv_hrtime() - began_ns) / 1000);
         atomic_store(&log->ended, true);
         rf_bell_ring(&log->done);
     }

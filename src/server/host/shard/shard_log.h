@@ -15,6 +15,7 @@ struct rf_shard_log {
     bool             busy;      /* a group is with the log thread */
     bool             closed;    /* nothing is written any more */
     _Atomic bool     ended;     /* the log thread has written */
+    _Atomic uint64_t took_us;   /* how long that took; on_written may clear it */
     uv_timer_t       rest;      /* active while the next group is held back */
     uint64_t         ended_us;  /* when the last group was written */
     uint64_t         rests;     /* groups that were held back */
