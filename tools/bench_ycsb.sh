@@ -10,6 +10,7 @@ shift
 bench_options --seconds 3 "$@"
 [[ $seconds =~ ^[1-9][0-9]*$ ]] || { echo "YCSB runs for whole seconds, at least one" >&2; bench_usage; }
 [[ $only =~ ^[Ee]?$ ]] || bench_usage
+command -v mvn >/dev/null || { echo "YCSB needs Java 25 and Maven 3.10 in the PATH" >&2; exit 1; }
 bench_begin
 sources=$here/../bench/ycsb built=$here/../build/ycsb
 

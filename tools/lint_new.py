@@ -21,7 +21,8 @@ TIDY = ["clang-tidy-22", "--quiet", "-p", "build/quick", "--extra-arg=-w"]  # th
 TIDY += ["--checks=-clang-analyzer-*"] if os.environ.get("RF_ANALYZER") == "off" else []
 INCLUDE_PATH = [pathlib.Path(folder) for folder in ("src", "include", "tests/unit", "tests/fuzz")]
 ESLINT = ["build/eslint/node_modules/.bin/eslint", "--config", "tools/lint/eslint.config.js"]
-MYPY = ["build/ruff/bin/mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache"]
+MYPY = ["build/ruff/bin/mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports", "--cache-dir=build/mypy-cache",
+        "--python-executable=build/python/bin/python"]
 TSC = ["build/eslint/node_modules/.bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs", "--pretty", "false", "--target", "esnext",
        "--module", "preserve", "--typeRoots", "build/eslint/node_modules/@types", "--types", "node"]
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 
-import redis  # type: ignore[import]
+import redis
 from rig import PORT, Cluster, Figure, Rig
 
 CLIENTS = pathlib.Path(__file__).parents[2] / "clients"

@@ -62,7 +62,7 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def measure(run: Run, phases: list[str], system: str | None, known: list[Result]) -> Generator[Result, None, None]:
+def measure(run: Run, phases: list[str], system: str | None, known: list[Result]) -> Generator[Result]:
     """RocksDB does not run again for a size whose results are known, because Ringfort's settings do not affect it."""
     # Three replicas at twice their size, and their WALs.
     needed, free = 6 * run.gb + min(3.3, 6 * run.gb), shutil.disk_usage(tempfile.gettempdir()).free / 1e9

@@ -92,7 +92,7 @@ static void check_clock(struct rf_sim *sim, const struct rf_sim_node *node, bool
 static void check_reach(struct rf_sim *sim, const struct rf_sim_node *node)
 {
     const struct rf_ring *ring = rf_shard_view(node->shards[0])->ring;
-    for (uint16_t m = 0; m < ring->n_members; m++) {
+    for (uint16_t m = 0; m < (uint16_t)ring->n_members; m++) {
         uint32_t peer = rf_sim_node_by_id(sim, ring->members[m].node);
         bool     is_reached = sim->nodes[peer].up && !is_blocked(sim, node->index, peer);
         if (rf_shard_alive(node->shards[0], m) != is_reached) {

@@ -74,5 +74,7 @@ def test_dev_on_debian_13(scratch):
     simulating = root.path / "usr/local/bin/apt-get"
     simulating.write_text('#!/bin/sh\n[ "$1" = update ] || set -- --simulate "$@"\nexec /usr/bin/apt-get "$@"\n')
     simulating.chmod(0o755)
+    script = (root.path / "dev.sh").read_text()  # apt installs nothing here, so there is no Python for the pinned libraries
+    (root.path / "dev.sh").write_text(script.replace("install_python() {", "install_python() {\n    return 0", 1))
     for group, package in (("test", "clang"), ("bench", "librocksdb-dev"), ("package", "debhelper")):
         assert re.search(f"== installing .* {package}", root.run(f"/dev.sh deps {group}"))

@@ -1,8 +1,8 @@
 import { createRequire } from "node:module";
 
-const require = createRequire(new URL("../../build/eslint/", import.meta.url)); // where `./dev deps eslint` installs the packages
-const js = require("@eslint/js");
-const globals = require("globals");
+const load = createRequire(new URL("../../build/eslint/", import.meta.url)); // where `./dev deps eslint` installs the packages
+const js = load("@eslint/js");
+const globals = load("globals");
 
 export default [
   js.configs.recommended,

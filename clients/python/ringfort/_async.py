@@ -7,7 +7,7 @@ import ssl
 import sys
 import time
 from collections.abc import AsyncIterator, Iterable
-from typing import TYPE_CHECKING, Any, Optional, Union
+from typing import TYPE_CHECKING, Any
 
 from ._asyncio import AsyncPool
 from ._call import Call
@@ -34,9 +34,9 @@ class AsyncClient(_Methods):
 
     def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
         self._tls, self._asyncio_pool = tls, AsyncPool(tls, timeout)
-        self._trio_pool: Optional[TrioPool] = None
+        self._trio_pool: TrioPool | None = None
 
-    def _current_pool(self) -> Union[AsyncPool, TrioPool]:
+    def _current_pool(self) -> AsyncPool | TrioPool:
         if not _is_in_trio():
             return self._asyncio_pool
         if self._trio_pool is None:
@@ -86,78 +86,78 @@ class AsyncClient(_Methods):
             result: T = end.value
             return result
 
-    async def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None, if_version: Optional[str] = None,
-                  w: Optional[int] = None, *, table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-                  deadline: Optional[Duration] = None) -> Item:
+    async def put(self, key: Key, value: Value, ttl: Duration | None = None, context: str | None = None, if_version: str | None = None,
+                  w: int | None = None, *, table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+                  deadline: Duration | None = None) -> Item:
         """Stores a value, and returns the item with its new version. See `Client.put`."""
         return await self._run(self._put(table, key, value, ttl, context, _condition(if_version, if_exists), w, idempotency_key), _deadline(deadline))
 
-    async def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None,
-                  deadline: Optional[Duration] = None) -> Optional[Item]:
+    async def get(self, key: Key, consistency: str | None = None, *, table: str | None = None,
+                  deadline: Duration | None = None) -> Item | None:
         """Returns the item, or None if there is none. See `Client.get`."""
         return await self._run(self._get(table, key, consistency), _deadline(deadline))
 
-    async def put_json(self, key: Key, value: Any, ttl: Optional[Duration] = None, context: Optional[str] = None, if_version: Optional[str] = None,
-                       w: Optional[int] = None, *, table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-                       deadline: Optional[Duration] = None) -> Item:
+    async def put_json(self, key: Key, value: Any, ttl: Duration | None = None, context: str | None = None, if_version: str | None = None,
+                       w: int | None = None, *, table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+                       deadline: Duration | None = None) -> Item:
         """Stores the value as JSON. The arguments are those of `put`."""
         return await self.put(key, _json(value), ttl, context, if_version, w, table=table, idempotency_key=idempotency_key, if_exists=if_exists,
                               deadline=deadline)
 
-    async def get_json(self, key: Key, consistency: Optional[str] = None, *, default: Any = None, table: Optional[str] = None,
-                       deadline: Optional[Duration] = None) -> Any:
+    async def get_json(self, key: Key, consistency: str | None = None, *, default: Any = None, table: str | None = None,
+                       deadline: Duration | None = None) -> Any:
         """Returns the value parsed as JSON, or `default` if there is no item. If you need the version too, use `get` and `Item.json`."""
         item = await self.get(key, consistency, table=table, deadline=deadline)
         return default if item is None else item.json()
 
-    async def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None, *,
-                     table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-                     deadline: Optional[Duration] = None) -> None:
+    async def delete(self, key: Key, context: str | None = None, if_version: str | None = None, w: int | None = None, *,
+                     table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+                     deadline: Duration | None = None) -> None:
         """Deletes the item, if there is one. The other arguments are those of `put`."""
         await self._run(self._delete(table, key, context, _condition(if_version, if_exists), w, idempotency_key), _deadline(deadline))
 
-    async def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100,
-                     deadline: Optional[Duration] = None) -> Item:
+    async def update(self, key: Key, change: Modify, ttl: Duration | None = None, *, table: str | None = None, tries: int = 100,
+                     deadline: Duration | None = None) -> Item:
         """Stores change(value) with optimistic locking, and starts again if another client wrote first. See `Client.update`."""
         return await self._run(self._update(table, key, change, ttl, tries), _deadline(deadline))
 
-    async def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None,
-                    if_version: Optional[str] = None, returns: str = "new", table: Optional[str] = None, idempotency_key: Optional[str] = None,
-                    if_exists: bool = False, deadline: Optional[Duration] = None) -> Optional[bytes]:
+    async def patch(self, key: Key, patch: Patch, *, ttl: Duration | None = None, new_ttl: Duration | None = None,
+                    if_version: str | None = None, returns: str = "new", table: str | None = None, idempotency_key: str | None = None,
+                    if_exists: bool = False, deadline: Duration | None = None) -> bytes | None:
         """Updates the item atomically, and returns its new value, or None if it has none. See `Client.patch`."""
         return await self._run(self._apply(table, key, patch, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns), _deadline(deadline))
 
-    async def incr(self, key: Key, by: int = 1, *, path: str = "", min: Optional[int] = None, max: Optional[int] = None,
-                   ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, table: Optional[str] = None,
-                   idempotency_key: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
+    async def incr(self, key: Key, by: int = 1, *, path: str = "", min: int | None = None, max: int | None = None,
+                   ttl: Duration | None = None, new_ttl: Duration | None = None, table: str | None = None,
+                   idempotency_key: str | None = None, deadline: Duration | None = None) -> int:
         """Adds to a number atomically, and returns the result. A missing number counts as 0. See `Client.incr`."""
         return await self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl, idempotency_key),
                                _deadline(deadline))
 
-    async def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> bool:
+    async def touch(self, key: Key, ttl: Duration, *, table: str | None = None, deadline: Duration | None = None) -> bool:
         """Gives the item a new time to live, and keeps its value. Returns False if there is no item. See `Client.touch`."""
         return await self._run(self._touch(table, key, ttl), _deadline(deadline))
 
-    async def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None,
-                    deadline: Optional[Duration] = None) -> AsyncIterator[Optional[Item]]:
+    async def watch(self, key: Key, *, table: str | None = None, timeout: Duration | None = None,
+                    deadline: Duration | None = None) -> AsyncIterator[Item | None]:
         """Yields the item (None if it does not exist), and again whenever it changes. Of quick changes, only the last may be seen.
 
         With `timeout`, the iteration ends after that time."""
-        after: Optional[str] = None
+        after: str | None = None
         until, due = _deadline(timeout), _deadline(deadline)
         while after is None or time.monotonic() < until:
             items, after = await self._run(self._next(table, key, after, until), due)
             for item in items:
                 yield item
 
-    async def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None, *, table: Optional[str] = None,
-                    idempotency_key: Optional[str] = None, deadline: Optional[Duration] = None) -> list[Union[Item, Error]]:
+    async def batch(self, operations: Iterable[dict[str, Any]], consistency: str | None = None, *, table: str | None = None,
+                    idempotency_key: str | None = None, deadline: Duration | None = None) -> list[Item | Error]:
         """Performs up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
         return await self._run(self._batch(table, operations, consistency, idempotency_key), _deadline(deadline))
 
-    async def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-                    limit: Optional[int] = None, table: Optional[str] = None,
-                    consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> AsyncIterator[Item]:
+    async def items(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None, reverse: bool = False,
+                    limit: int | None = None, table: str | None = None,
+                    consistency: str | None = None, deadline: Duration | None = None) -> AsyncIterator[Item]:
         """Yields the items whose keys begin with `prefix`. See `Client.items`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         due = _deadline(deadline)
@@ -165,28 +165,28 @@ class AsyncClient(_Methods):
             for item in await self._run(self._page(listing), due):
                 yield item
 
-    async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None,
-                          reverse: bool = False, limit: Optional[int] = None, table: Optional[str] = None, timeout: Optional[Duration] = None,
-                          deadline: Optional[Duration] = None) -> AsyncIterator[list[Item]]:
+    async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None,
+                          reverse: bool = False, limit: int | None = None, table: str | None = None, timeout: Duration | None = None,
+                          deadline: Duration | None = None) -> AsyncIterator[list[Item]]:
         """Yields the result of `items` as a list, and again whenever it changes. See `Client.watch_items`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit)
         until, due = _deadline(timeout), _deadline(deadline)
         while (items := await self._run(self._changed_page(listing, until), due)) is not None:
             yield items
 
-    async def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-                   limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None,
-                   consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
+    async def page(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None, reverse: bool = False,
+                   limit: int = 100, cursor: str | None = None, table: str | None = None,
+                   consistency: str | None = None, deadline: Duration | None = None) -> Page:
         """Returns one page of the result of `items`, with the cursor of the next page. See `Client.page`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         return await self._run(self._one_page(listing, cursor), _deadline(deadline))
 
-    async def delete_prefix(self, prefix: Key, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
+    async def delete_prefix(self, prefix: Key, *, table: str | None = None, deadline: Duration | None = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. See `Client.delete_prefix`."""
         return await self._run(self._delete_prefix(table, prefix), _deadline(deadline))
 
-    async def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True, table: Optional[str] = None,
-                      deadline: Optional[Duration] = None) -> AsyncIterator[Change]:
+    async def changes(self, cursor: str | None = None, *, prefix: Key = "", follow: bool = True, table: str | None = None,
+                      deadline: Duration | None = None) -> AsyncIterator[Change]:
         """Follows the change feed: yields the latest state of every key that changes, at least once. See `Client.changes`."""
         feed, due = self._feed(table, prefix, cursor, follow), _deadline(deadline)
         while not feed.has_ended:
@@ -194,8 +194,8 @@ class AsyncClient(_Methods):
                 yield change
 
     @contextlib.asynccontextmanager
-    async def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None,
-                   deadline: Optional[Duration] = None) -> AsyncIterator[Lock]:
+    async def lock(self, key: Key, ttl: Duration = 30, *, wait: Duration | None = None, table: str | None = None,
+                   deadline: Duration | None = None) -> AsyncIterator[Lock]:
         """Holds a lock for an `async with` block. A task renews it, so the block must not keep the event loop busy. See `Client.lock`."""
         lock, pool = self._lock(table, key, ttl), self._current_pool()
 
@@ -217,10 +217,10 @@ class AsyncClient(_Methods):
         if lock._is_lost:
             raise lock._loss()
 
-    async def create_table(self, name: str, *, deadline: Optional[Duration] = None, **settings: Any) -> bool:
+    async def create_table(self, name: str, *, deadline: Duration | None = None, **settings: Any) -> bool:
         """Creates a table. Returns False if it already exists. See `Client.create_table`."""
         return await self._run(self._create_table(name, settings), _deadline(deadline))
 
-    async def drop_table(self, name: str, *, deadline: Optional[Duration] = None) -> bool:
+    async def drop_table(self, name: str, *, deadline: Duration | None = None) -> bool:
         """Drops a table with all its items. Returns False if it does not exist."""
         return await self._run(self._drop_table(name), _deadline(deadline))

@@ -8,14 +8,14 @@ import json
 import math
 import re
 from collections.abc import Generator, Hashable, Sequence
-from typing import Any, NamedTuple, TypeVar, Union
+from typing import Any, NamedTuple, TypeVar
 
 from ._http import Response
 
-Key = Union[str, bytes]
-Value = Union[str, bytes, bytearray, memoryview]  # text is stored as UTF-8
+Key = str | bytes
+Value = str | bytes | bytearray | memoryview  # text is stored as UTF-8
 T = TypeVar("T")
-Steps = Generator[Union["Request", "Pause"], Response, T]  # the I/O that a method needs; `Client` and `AsyncClient` perform it
+type Steps[T] = Generator[Request | Pause, Response, T]  # the I/O that a method needs; `Client` and `AsyncClient` perform it
 # For each route, by the end of its path: a node's successful response has one of these members.
 MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "changes": ("changes",), "ring": ("nodes",)}
 

@@ -12,7 +12,7 @@ import time
 import urllib.parse
 import uuid
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._access import Path, authorization, tls_context, url_list
 from ._clock import Moment
@@ -24,9 +24,9 @@ from ._nodes import Nodes
 from ._routes import Routes
 from ._stamps import Stamps, may_fall_back, may_stamp
 
-Duration = Union[float, datetime.timedelta]  # a number means seconds
-Patch = Union[Sequence[dict[str, Any]], Value]
-Modify = Callable[[Optional[bytes]], Value]
+Duration = float | datetime.timedelta  # a number means seconds
+Patch = Sequence[dict[str, Any]] | Value
+Modify = Callable[[bytes | None], Value]
 
 PAGE_MAX = 1000  # most items in one page
 WAIT_S = 30  # long-poll time of `watch`
@@ -42,14 +42,14 @@ def _seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration
 
 
-def _ttl(ttl: Optional[Duration]) -> Optional[float]:
+def _ttl(ttl: Duration | None) -> float | None:
     """Rounds a TTL up to the whole seconds that nodes use, so that an item lives at least as long as requested."""
     if isinstance(ttl, float) and not math.isfinite(ttl):
         raise ValueError(f"ttl is a number of seconds, not {ttl}")
     return math.ceil(_seconds(ttl)) if isinstance(ttl, (float, datetime.timedelta)) else ttl
 
 
-def _condition(version: Optional[str], exists: bool = False) -> dict[str, str]:
+def _condition(version: str | None, exists: bool = False) -> dict[str, str]:
     if exists and version is not None:
         raise ValueError("give if_version or if_exists, not both")
     if exists:
@@ -59,14 +59,14 @@ def _condition(version: Optional[str], exists: bool = False) -> dict[str, str]:
     return {} if version is None else {"If-Match": f'"{version}"'} if version else {"If-None-Match": "*"}
 
 
-def _idempotency(wanted: bool, own: Optional[str], *writes: dict[str, Any]) -> dict[str, str]:
+def _idempotency(wanted: bool, own: str | None, *writes: dict[str, Any]) -> dict[str, str]:
     """Returns the Idempotency-Key header, which makes retries one write. It needs a majority of the replicas, so writes with their own `w` get none."""
     if own is not None:
         return {"Idempotency-Key": str(own)}
     return {} if not wanted or any("w" in write for write in writes) else {"Idempotency-Key": uuid.uuid4().hex}
 
 
-def _deadline(timeout: Optional[Duration]) -> float:
+def _deadline(timeout: Duration | None) -> float:
     if timeout is not None and math.isnan(_seconds(timeout)):
         raise ValueError("a deadline or timeout is a number of seconds, not nan")
     return math.inf if timeout is None else time.monotonic() + _seconds(timeout)
@@ -93,8 +93,8 @@ def _table_path(name: str) -> str:
 class _Listing:
     """The parameters of a listing, and its pagination state."""
 
-    def __init__(self, table: str, prefix: Optional[Key], values: bool, start: Optional[Key], end: Optional[Key], reverse: bool,
-                 limit: Optional[int], consistency: Optional[str] = None) -> None:
+    def __init__(self, table: str, prefix: Key | None, values: bool, start: Key | None, end: Key | None, reverse: bool,
+                 limit: int | None, consistency: str | None = None) -> None:
         if limit is not None and (not isinstance(limit, int) or limit < 0):
             raise ValueError("limit is a whole number of items, or None for all")
         keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
@@ -114,25 +114,25 @@ class _Methods:
     """The shared base of `Client` and `AsyncClient`."""
 
     @staticmethod
-    def Put(key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None, w: Optional[int] = None, *,
-            table: Optional[str] = None) -> dict[str, Any]:
+    def Put(key: Key, value: Value, ttl: Duration | None = None, context: str | None = None, w: int | None = None, *,
+            table: str | None = None) -> dict[str, Any]:
         """A write for `batch`, with the arguments of `put`."""
         return {"op": "put", **_key(key), "value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w, table=table)}
 
     @staticmethod
-    def Get(key: Key, *, table: Optional[str] = None) -> dict[str, Any]:
+    def Get(key: Key, *, table: str | None = None) -> dict[str, Any]:
         """A read for `batch`."""
         return {"op": "get", **_key(key), **_some(table=table)}
 
     @staticmethod
-    def Delete(key: Key, context: Optional[str] = None, w: Optional[int] = None, *, table: Optional[str] = None) -> dict[str, Any]:
+    def Delete(key: Key, context: str | None = None, w: int | None = None, *, table: str | None = None) -> dict[str, Any]:
         """A delete for `batch`, with the arguments of `delete`."""
         return {"op": "delete", **_key(key), **_some(context=context, w=w, table=table)}
 
-    def __init__(self, urls: Union[str, Sequence[str], None] = None, token: Optional[str] = None, ca: Optional[Path] = None,
+    def __init__(self, urls: str | Sequence[str] | None = None, token: str | None = None, ca: Path | None = None,
                  table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
-                 token_file: Optional[Path] = None, client_cert: Optional[Path] = None, client_key: Optional[Path] = None,
-                 idempotency_keys: bool = True, stamps: bool = True, traceparent: Union[str, Callable[[], Optional[str]], None] = None,
+                 token_file: Path | None = None, client_cert: Path | None = None, client_key: Path | None = None,
+                 idempotency_keys: bool = True, stamps: bool = True, traceparent: str | Callable[[], str | None] | None = None,
                  hedging: bool = True) -> None:
         """Prepares a client. It connects with its first request.
 
@@ -181,7 +181,7 @@ class _Methods:
             headers["traceparent"] = traceparent
         return encode(url, request.method, request.path, request.params, request.json, headers)
 
-    def _table_or_default(self, table: Optional[str]) -> str:
+    def _table_or_default(self, table: str | None) -> str:
         return self._table if table is None else table
 
     def _of_tables(self, tables: list[str], request: Request) -> Steps[Response]:
@@ -219,8 +219,8 @@ class _Methods:
 
     # ---- Methods
 
-    def _write(self, method: str, table: Optional[str], key: Key, body: dict[str, Any], condition: dict[str, str],
-               own_key: Optional[str]) -> Steps[dict[str, Any]]:
+    def _write(self, method: str, table: str | None, key: Key, body: dict[str, Any], condition: dict[str, str],
+               own_key: str | None) -> Steps[dict[str, Any]]:
         table, keyed = self._table_or_default(table), _idempotency(self._keyed, own_key, body)
         request = Request(method, "/api/v1/item", json={**_key(key), **body, "table": table}, headers=condition or keyed)
         if condition:
@@ -231,17 +231,17 @@ class _Methods:
             response = yield from self._of_key(table, key, dataclasses.replace(request, may_stamp=False))
         return _checked(response)
 
-    def _put(self, table: Optional[str], key: Key, value: Value, ttl: Optional[Duration], context: Optional[str], condition: dict[str, str],
-             w: Optional[int] = None, own_key: Optional[str] = None) -> Steps[Item]:
+    def _put(self, table: str | None, key: Key, value: Value, ttl: Duration | None, context: str | None, condition: dict[str, str],
+             w: int | None = None, own_key: str | None = None) -> Steps[Item]:
         body = {"value": _base64(value), **_some(ttl=_ttl(ttl), context=context, w=w)}
         written = yield from self._write("POST", table, key, body, condition, own_key)
         return dataclasses.replace(_item(written, key), value=b"" if written.get("merged") else _bytes(value))
 
-    def _delete(self, table: Optional[str], key: Key, context: Optional[str], condition: dict[str, str], w: Optional[int],
-                own_key: Optional[str]) -> Steps[None]:
+    def _delete(self, table: str | None, key: Key, context: str | None, condition: dict[str, str], w: int | None,
+                own_key: str | None) -> Steps[None]:
         yield from self._write("DELETE", table, key, _some(context=context, w=w), condition, own_key)
 
-    def _get(self, table: Optional[str], key: Key, consistency: Optional[str], prepares_write: bool = False) -> Steps[Optional[Item]]:
+    def _get(self, table: str | None, key: Key, consistency: str | None, prepares_write: bool = False) -> Steps[Item | None]:
         table = self._table_or_default(table)
         params = {**_key(key), "table": table, **_some(consistency=consistency)}
         response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, prepares_write=prepares_write))
@@ -249,7 +249,7 @@ class _Methods:
             return None
         return _item(_checked(response), key)
 
-    def _update(self, table: Optional[str], key: Key, change: Modify, ttl: Optional[Duration], tries: int) -> Steps[Item]:
+    def _update(self, table: str | None, key: Key, change: Modify, ttl: Duration | None, tries: int) -> Steps[Item]:
         if not isinstance(tries, int) or tries < 1:
             raise ValueError("tries is a whole number from 1 on")
         bound, most = UPDATE_PAUSE_S
@@ -265,8 +265,8 @@ class _Methods:
             yield Pause(random.uniform(0, bound))
             bound = min(2 * bound, most)
 
-    def _patch(self, table: Optional[str], key: Key, body: bytes, condition: dict[str, str], own_key: Optional[str],
-               **params: Any) -> Steps[Optional[bytes]]:
+    def _patch(self, table: str | None, key: Key, body: bytes, condition: dict[str, str], own_key: str | None,
+               **params: Any) -> Steps[bytes | None]:
         table = self._table_or_default(table)
         request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition,
                           is_repeatable=not body and not condition, goes_alone=True)
@@ -274,19 +274,19 @@ class _Methods:
         _checked(response)
         return None if response.status_code == 204 else response.content
 
-    def _apply(self, table: Optional[str], key: Key, patch: Patch, ttl: Optional[Duration], new_ttl: Optional[Duration],
-               condition: dict[str, str], own_key: Optional[str], returns: Optional[str] = None) -> Steps[Optional[bytes]]:
+    def _apply(self, table: str | None, key: Key, patch: Patch, ttl: Duration | None, new_ttl: Duration | None,
+               condition: dict[str, str], own_key: str | None, returns: str | None = None) -> Steps[bytes | None]:
         body = _bytes(patch) if isinstance(patch, (str, bytes, bytearray, memoryview)) else json.dumps(patch, allow_nan=False).encode()
         if not body:
             raise ValueError("the patch is empty; touch() changes only the expiry")
         return (yield from self._patch(table, key, body, condition, own_key, ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
 
-    def _incr(self, table: Optional[str], key: Key, operation: dict[str, Any], ttl: Optional[Duration],
-              new_ttl: Optional[Duration], own_key: Optional[str]) -> Steps[int]:
+    def _incr(self, table: str | None, key: Key, operation: dict[str, Any], ttl: Duration | None,
+              new_ttl: Duration | None, own_key: str | None) -> Steps[int]:
         value = yield from self._apply(table, key, [{"op": "incr", **operation}], ttl, new_ttl, {}, own_key, "number")
         return int(json.loads(value or b""))
 
-    def _touch(self, table: Optional[str], key: Key, ttl: Duration) -> Steps[bool]:
+    def _touch(self, table: str | None, key: Key, ttl: Duration) -> Steps[bool]:
         try:
             yield from self._patch(table, key, b"", {}, None, ttl=_ttl(ttl))
         except Error as error:
@@ -295,7 +295,7 @@ class _Methods:
             return False
         return True
 
-    def _next(self, table: Optional[str], key: Key, after: Optional[str], deadline: float) -> Steps[tuple[list[Optional[Item]], Optional[str]]]:
+    def _next(self, table: str | None, key: Key, after: str | None, deadline: float) -> Steps[tuple[list[Item | None], str | None]]:
         """Long-polls for a version other than `after`. Returns a list with the item or None (empty if nothing has changed), and the version."""
         table = self._table_or_default(table)
         wait_s = _wait_s(deadline)
@@ -308,23 +308,23 @@ class _Methods:
             return [None], "none"
         return [_item(_checked(response), key)], response.header("ETag")
 
-    def _batch(self, table: Optional[str], operations: Iterable[dict[str, Any]], consistency: Optional[str],
-               own_key: Optional[str]) -> Steps[list[Union[Item, Error]]]:
+    def _batch(self, table: str | None, operations: Iterable[dict[str, Any]], consistency: str | None,
+               own_key: str | None) -> Steps[list[Item | Error]]:
         table, listed = self._table_or_default(table), list(operations)
         keyed = _idempotency(self._keyed, own_key, *listed)
         request = Request("POST", "/api/v1/batch", json={"operations": listed, "table": table, **_some(consistency=consistency)},
                           headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table), is_long=len(listed) > BATCH_SHORT)
         response = yield from self._of_tables(list({str(one.get("table") or table) for one in listed}), request)
-        results: list[Union[Item, Error]]
+        results: list[Item | Error]
         results = [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
-                   for operation, one in zip(listed, _checked(response)["results"])]
+                   for operation, one in zip(listed, _checked(response)["results"], strict=False)]
         passed = [i for i, one in enumerate(results) if isinstance(one, Error) and may_fall_back(one.problem, response.in_doubt)]
         if passed and request.may_stamp:
             try:
                 again = yield from self._batch(table, [listed[i] for i in passed], None, keyed["Idempotency-Key"])
             except Error as error:  # one failure does not affect the other results
                 again = [error] * len(passed)
-            for i, one in zip(passed, again):
+            for i, one in zip(passed, again, strict=False):
                 results[i] = one
         return results
 
@@ -345,14 +345,14 @@ class _Methods:
             listing.left -= len(page["items"])
         return listing.items_of(page)
 
-    def _one_page(self, listing: _Listing, cursor: Optional[str]) -> Steps[Page]:
+    def _one_page(self, listing: _Listing, cursor: str | None) -> Steps[Page]:
         if not listing.left:
             raise ValueError(f"limit is a whole number from 1 to {PAGE_MAX}")
         listing.params.update(_some(cursor=cursor or None))
         items = yield from self._page(listing)
         return Page(items, listing.params["cursor"])
 
-    def _changed_page(self, listing: _Listing, deadline: float) -> Steps[Optional[list[Item]]]:
+    def _changed_page(self, listing: _Listing, deadline: float) -> Steps[list[Item] | None]:
         """Waits until the listing differs from what the last call returned. Returns None if the time runs out."""
         listing.needs_order = listing.needs_order or listing.left is not None
         while "after" not in listing.params or time.monotonic() < deadline:
@@ -372,11 +372,11 @@ class _Methods:
             if error.status != 413:
                 raise
             results = [error] * len(keys)
-        for key, result in zip(keys, results):
+        for key, result in zip(keys, results, strict=False):
             if isinstance(result, Error):
                 yield from self._delete(table, key, None, {}, None, None)
 
-    def _delete_prefix(self, table: Optional[str], prefix: Key) -> Steps[int]:
+    def _delete_prefix(self, table: str | None, prefix: Key) -> Steps[int]:
         if not _bytes(prefix):
             raise ValueError("the prefix is empty, which would delete all items; drop_table() does that")
         listing, count = _Listing(self._table_or_default(table), prefix, False, None, None, False, None), 0
@@ -404,10 +404,10 @@ class _Methods:
     def _drop_table(self, name: str) -> Steps[bool]:
         return self._change_table(Request("DELETE", _table_path(name), is_repeatable=True, goes_alone=True, is_long=True), "RF-TABLE-NOT-FOUND")
 
-    def _feed(self, table: Optional[str], prefix: Key, cursor: Optional[str], follow: bool) -> Feed:
+    def _feed(self, table: str | None, prefix: Key, cursor: str | None, follow: bool) -> Feed:
         return Feed(self._table_or_default(table), _bytes(prefix), cursor, follow, self._routes, lambda: self._closed)
 
-    def _lock(self, table: Optional[str], key: Key, ttl: Duration) -> Lock:
+    def _lock(self, table: str | None, key: Key, ttl: Duration) -> Lock:
         return Lock(key, math.ceil(_seconds(ttl)), _LockedItem(self, table, key))
 
 
@@ -416,10 +416,10 @@ class _LockedItem:
     """The requests that a `Lock` makes for its item."""
 
     client: _Methods
-    table: Optional[str]
+    table: str | None
     key: Key
 
-    def get(self) -> Steps[Optional[Item]]:
+    def get(self) -> Steps[Item | None]:
         return self.client._get(self.table, self.key, "strong")
 
     def put(self, value: bytes, ttl: int, if_version: str) -> Steps[Item]:

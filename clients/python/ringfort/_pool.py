@@ -11,7 +11,7 @@ import select
 import ssl
 import time
 from collections.abc import Iterator
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from ._clock import Moment
 from ._http import ConnectError, Reader, Try
@@ -39,10 +39,7 @@ class Connection(Protocol):
     def close(self) -> None: ...
 
 
-C = TypeVar("C", bound=Connection)
-
-
-class BasePool(Generic[C]):
+class BasePool[C: Connection]:
     """The pool has no lock, because a fork could copy it while it is held. A connection belongs to whoever pops it."""
 
     def __init__(self, tls: ssl.SSLContext, timeout: float) -> None:

@@ -7,7 +7,7 @@ import ssl
 import threading
 import time
 from collections.abc import Iterable, Iterator
-from typing import Any, Optional, Union
+from typing import Any
 
 from ._call import Call
 from ._feed import Change
@@ -66,9 +66,9 @@ class Client(_Methods):
             result: T = end.value
             return result
 
-    def put(self, key: Key, value: Value, ttl: Optional[Duration] = None, context: Optional[str] = None, if_version: Optional[str] = None,
-            w: Optional[int] = None, *, table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-            deadline: Optional[Duration] = None) -> Item:
+    def put(self, key: Key, value: Value, ttl: Duration | None = None, context: str | None = None, if_version: str | None = None,
+            w: int | None = None, *, table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+            deadline: Duration | None = None) -> Item:
         """Stores a value, and returns the item with its new version.
 
         Where a plugin merges writes, as for a counter, the item's value is empty: `get` reads it.
@@ -83,8 +83,8 @@ class Client(_Methods):
         """
         return self._run(self._put(table, key, value, ttl, context, _condition(if_version, if_exists), w, idempotency_key), _deadline(deadline))
 
-    def get(self, key: Key, consistency: Optional[str] = None, *, table: Optional[str] = None,
-            deadline: Optional[Duration] = None) -> Optional[Item]:
+    def get(self, key: Key, consistency: str | None = None, *, table: str | None = None,
+            deadline: Duration | None = None) -> Item | None:
         """Returns the item, or None if there is none.
 
         Args:
@@ -92,27 +92,27 @@ class Client(_Methods):
         """
         return self._run(self._get(table, key, consistency), _deadline(deadline))
 
-    def put_json(self, key: Key, value: Any, ttl: Optional[Duration] = None, context: Optional[str] = None, if_version: Optional[str] = None,
-                 w: Optional[int] = None, *, table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-                 deadline: Optional[Duration] = None) -> Item:
+    def put_json(self, key: Key, value: Any, ttl: Duration | None = None, context: str | None = None, if_version: str | None = None,
+                 w: int | None = None, *, table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+                 deadline: Duration | None = None) -> Item:
         """Stores the value as JSON. The arguments are those of `put`."""
         return self.put(key, _json(value), ttl, context, if_version, w, table=table, idempotency_key=idempotency_key, if_exists=if_exists,
                         deadline=deadline)
 
-    def get_json(self, key: Key, consistency: Optional[str] = None, *, default: Any = None, table: Optional[str] = None,
-                 deadline: Optional[Duration] = None) -> Any:
+    def get_json(self, key: Key, consistency: str | None = None, *, default: Any = None, table: str | None = None,
+                 deadline: Duration | None = None) -> Any:
         """Returns the value parsed as JSON, or `default` if there is no item. If you need the version too, use `get` and `Item.json`."""
         item = self.get(key, consistency, table=table, deadline=deadline)
         return default if item is None else item.json()
 
-    def delete(self, key: Key, context: Optional[str] = None, if_version: Optional[str] = None, w: Optional[int] = None, *,
-               table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-               deadline: Optional[Duration] = None) -> None:
+    def delete(self, key: Key, context: str | None = None, if_version: str | None = None, w: int | None = None, *,
+               table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+               deadline: Duration | None = None) -> None:
         """Deletes the item, if there is one. The other arguments are those of `put`."""
         self._run(self._delete(table, key, context, _condition(if_version, if_exists), w, idempotency_key), _deadline(deadline))
 
-    def update(self, key: Key, change: Modify, ttl: Optional[Duration] = None, *, table: Optional[str] = None, tries: int = 100,
-               deadline: Optional[Duration] = None) -> Item:
+    def update(self, key: Key, change: Modify, ttl: Duration | None = None, *, table: str | None = None, tries: int = 100,
+               deadline: Duration | None = None) -> Item:
         """Stores change(value) with optimistic locking, and starts again if another client wrote first.
 
         Args:
@@ -122,9 +122,9 @@ class Client(_Methods):
         """
         return self._run(self._update(table, key, change, ttl, tries), _deadline(deadline))
 
-    def patch(self, key: Key, patch: Patch, *, ttl: Optional[Duration] = None, new_ttl: Optional[Duration] = None, if_version: Optional[str] = None,
-              returns: str = "new", table: Optional[str] = None, idempotency_key: Optional[str] = None, if_exists: bool = False,
-              deadline: Optional[Duration] = None) -> Optional[bytes]:
+    def patch(self, key: Key, patch: Patch, *, ttl: Duration | None = None, new_ttl: Duration | None = None, if_version: str | None = None,
+              returns: str = "new", table: str | None = None, idempotency_key: str | None = None, if_exists: bool = False,
+              deadline: Duration | None = None) -> bytes | None:
         """Updates the item atomically, and returns its new value, or None if it has none.
 
         Raises `Refused` if the patch cannot be applied to the value. Retries never apply it twice.
@@ -138,9 +138,9 @@ class Client(_Methods):
         """
         return self._run(self._apply(table, key, patch, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns), _deadline(deadline))
 
-    def incr(self, key: Key, by: int = 1, *, path: str = "", min: Optional[int] = None, max: Optional[int] = None, ttl: Optional[Duration] = None,
-             new_ttl: Optional[Duration] = None, table: Optional[str] = None, idempotency_key: Optional[str] = None,
-             deadline: Optional[Duration] = None) -> int:
+    def incr(self, key: Key, by: int = 1, *, path: str = "", min: int | None = None, max: int | None = None, ttl: Duration | None = None,
+             new_ttl: Duration | None = None, table: str | None = None, idempotency_key: str | None = None,
+             deadline: Duration | None = None) -> int:
         """Adds to a number atomically, and returns the result. A missing number counts as 0.
 
         Args:
@@ -150,29 +150,29 @@ class Client(_Methods):
         """
         return self._run(self._incr(table, key, {"path": path, "value": by, **_some(min=min, max=max)}, ttl, new_ttl, idempotency_key), _deadline(deadline))
 
-    def touch(self, key: Key, ttl: Duration, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> bool:
+    def touch(self, key: Key, ttl: Duration, *, table: str | None = None, deadline: Duration | None = None) -> bool:
         """Gives the item a new time to live, and keeps its value. Returns False if there is no item."""
         return self._run(self._touch(table, key, ttl), _deadline(deadline))
 
-    def watch(self, key: Key, *, table: Optional[str] = None, timeout: Optional[Duration] = None,
-              deadline: Optional[Duration] = None) -> Iterator[Optional[Item]]:
+    def watch(self, key: Key, *, table: str | None = None, timeout: Duration | None = None,
+              deadline: Duration | None = None) -> Iterator[Item | None]:
         """Yields the item (None if it does not exist), and again whenever it changes. Of quick changes, only the last may be seen.
 
         With `timeout`, the iteration ends after that time."""
-        after: Optional[str] = None
+        after: str | None = None
         until, due = _deadline(timeout), _deadline(deadline)
         while after is None or time.monotonic() < until:
             items, after = self._run(self._next(table, key, after, until), due)
             yield from items
 
-    def batch(self, operations: Iterable[dict[str, Any]], consistency: Optional[str] = None, *, table: Optional[str] = None,
-              idempotency_key: Optional[str] = None, deadline: Optional[Duration] = None) -> list[Union[Item, Error]]:
+    def batch(self, operations: Iterable[dict[str, Any]], consistency: str | None = None, *, table: str | None = None,
+              idempotency_key: str | None = None, deadline: Duration | None = None) -> list[Item | Error]:
         """Performs up to 1,000 of Put, Get and Delete. Each has a result: an item, or an error that is returned, not raised."""
         return self._run(self._batch(table, operations, consistency, idempotency_key), _deadline(deadline))
 
-    def items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-              limit: Optional[int] = None, table: Optional[str] = None,
-              consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> Iterator[Item]:
+    def items(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None, reverse: bool = False,
+              limit: int | None = None, table: str | None = None,
+              consistency: str | None = None, deadline: Duration | None = None) -> Iterator[Item]:
         """Yields the items whose keys begin with `prefix`. Their values are included only with `values`.
 
         Within one key group they come in the order of their keys' bytes. Any other listing has no particular order, and raises
@@ -190,9 +190,9 @@ class Client(_Methods):
         while listing.left != 0:
             yield from self._run(self._page(listing), due)
 
-    def watch_items(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-                    limit: Optional[int] = None, table: Optional[str] = None, timeout: Optional[Duration] = None,
-                    deadline: Optional[Duration] = None) -> Iterator[list[Item]]:
+    def watch_items(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None, reverse: bool = False,
+                    limit: int | None = None, table: str | None = None, timeout: Duration | None = None,
+                    deadline: Duration | None = None) -> Iterator[list[Item]]:
         """Yields the result of `items` as a list, and again whenever it changes. Of quick changes, only the last may be seen.
 
         The list may have at most 1,000 items and 1 MiB. With `limit`, which needs a key group, the group may have any size.
@@ -202,19 +202,19 @@ class Client(_Methods):
         while (items := self._run(self._changed_page(listing, until), due)) is not None:
             yield items
 
-    def page(self, prefix: Key = "", values: bool = False, *, start: Optional[Key] = None, end: Optional[Key] = None, reverse: bool = False,
-             limit: int = 100, cursor: Optional[str] = None, table: Optional[str] = None,
-             consistency: Optional[str] = None, deadline: Optional[Duration] = None) -> Page:
+    def page(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None, reverse: bool = False,
+             limit: int = 100, cursor: str | None = None, table: str | None = None,
+             consistency: str | None = None, deadline: Duration | None = None) -> Page:
         """Returns one page of the result of `items`, with the cursor of the next page. A cursor never expires, and works in other processes too."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         return self._run(self._one_page(listing, cursor), _deadline(deadline))
 
-    def delete_prefix(self, prefix: Key, *, table: Optional[str] = None, deadline: Optional[Duration] = None) -> int:
+    def delete_prefix(self, prefix: Key, *, table: str | None = None, deadline: Duration | None = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay."""
         return self._run(self._delete_prefix(table, prefix), _deadline(deadline))
 
-    def changes(self, cursor: Optional[str] = None, *, prefix: Key = "", follow: bool = True, table: Optional[str] = None,
-                deadline: Optional[Duration] = None) -> Iterator[Change]:
+    def changes(self, cursor: str | None = None, *, prefix: Key = "", follow: bool = True, table: str | None = None,
+                deadline: Duration | None = None) -> Iterator[Change]:
         """Follows the change feed: yields the latest state of every key that changes, at least once.
 
         Once started, it waits out any outage, and logs the reason to the logger "ringfort".
@@ -229,8 +229,8 @@ class Client(_Methods):
             yield from self._run(feed.step(), due)
 
     @contextlib.contextmanager
-    def lock(self, key: Key, ttl: Duration = 30, *, wait: Optional[Duration] = None, table: Optional[str] = None,
-             deadline: Optional[Duration] = None) -> Iterator[Lock]:
+    def lock(self, key: Key, ttl: Duration = 30, *, wait: Duration | None = None, table: str | None = None,
+             deadline: Duration | None = None) -> Iterator[Lock]:
         """Holds a lock for a `with` block. A thread renews it, and the end of the block raises `LockLost` if that has failed.
 
         Args:
@@ -255,12 +255,12 @@ class Client(_Methods):
         if lock._is_lost:
             raise lock._loss()
 
-    def create_table(self, name: str, *, deadline: Optional[Duration] = None, **settings: Any) -> bool:
+    def create_table(self, name: str, *, deadline: Duration | None = None, **settings: Any) -> bool:
         """Creates a table, which needs the role admin. Returns False, and changes nothing, if the table already exists.
 
         The settings are those of a table definition, such as `ttl="30m"` or `key_groups={"delimiter": "/"}`."""
         return self._run(self._create_table(name, settings), _deadline(deadline))
 
-    def drop_table(self, name: str, *, deadline: Optional[Duration] = None) -> bool:
+    def drop_table(self, name: str, *, deadline: Duration | None = None) -> bool:
         """Drops a table with all its items, which needs the role admin. Returns False if the table does not exist."""
         return self._run(self._drop_table(name), _deadline(deadline))

@@ -22,7 +22,7 @@ def test_answers_are_as_documented(shared, tmp_path):
         [PYTHON, "-m", "schemathesis.cli", "run", f"{node.url}/openapi.json", "--tls-verify", shared.dir / "ca.crt", "--no-color",
          "--header", f"Authorization: Bearer {shared.token}", "--exclude-path-regex", NOT_TESTED, "--exclude-checks", NOT_CHECKED,
          "--phases", "examples,coverage,fuzzing", "--max-examples", "4", "--seed", "1", "--no-shrink", "--request-timeout", "30",
-         "--generation-database", "none", "--warnings", "off", "--workers", "1"],  # ast.parse of Python 3.11.2 is not thread-safe
+         "--generation-database", "none", "--warnings", "off", "--workers", "1"],
         cwd=tmp_path, text=True, capture_output=True)
     assert done.returncode == 0, done.stdout[-20000:] + done.stderr[-2000:]
     assert node.request("GET", "/health/ready").status_code == 200

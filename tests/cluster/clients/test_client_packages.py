@@ -10,7 +10,7 @@ import ringfort
 import trio
 from harness.clients import install, options, run
 from harness.cluster import BIN, ROOT, Cluster
-from harness.drivers import GO, GO_ENVIRONMENT
+from harness.drivers import GO_ENVIRONMENT
 from harness.python_packages import INSTALLED, OFFLINE
 from harness.transfer import environment
 
@@ -42,7 +42,8 @@ def test_the_fixtures_for_pytest(tmp_path):
     command = [tmp_path / "venv/bin/python", "-m", "pytest", "-q", "--basetemp", tmp_path / "run", "test_app.py"]
     assert "2 passed" in succeed(command, cwd=tmp_path, env={"PYTHONPATH": INSTALLED, "PATH": f"{BIN}:/usr/bin:/bin"})
     assert not list((tmp_path / "run").rglob("pid"))
-    assert "RINGFORT_COMMAND" in subprocess.run(command, cwd=tmp_path, env={"PYTHONPATH": INSTALLED, "PATH": str(tmp_path)}, text=True, capture_output=True).stdout
+    assert "RINGFORT_COMMAND" in subprocess.run(command, cwd=tmp_path, env={"PYTHONPATH": INSTALLED, "PATH": str(tmp_path)},
+                                                text=True, capture_output=True).stdout
 
 
 def test_the_feed_of_the_js_readme(site):

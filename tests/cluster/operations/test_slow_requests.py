@@ -108,7 +108,8 @@ def test_waiting_for_a_change_does_not_count():
             while not page["caught_up"]:
                 page = node.request("POST", "/api/v1/tables/default/changes", params={"prefix": prefix}, json={"cursor": page.get("cursor")}).json()
             cursors[prefix] = page["cursor"]
-        waits = [pool.submit(node.request, "GET", f"{ITEMS}/k?wait=60s&after={version}"), pool.submit(node.request, "GET", f"{ITEMS}/quiet?wait=4s&after={quiet}"),
+        waits = [pool.submit(node.request, "GET", f"{ITEMS}/k?wait=60s&after={version}"),
+                 pool.submit(node.request, "GET", f"{ITEMS}/quiet?wait=4s&after={quiet}"),
                  *(pool.submit(node.request, "POST", f"/api/v1/tables/default/changes?prefix={prefix}&wait=5s", json={"cursor": cursor})
                    for prefix, cursor in cursors.items())]
         time.sleep(4)

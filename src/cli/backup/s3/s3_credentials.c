@@ -31,7 +31,7 @@ static json_t *run_process(const char *command, struct rf_err *error)
 {
     char  text[TEXT_MAX];
     FILE *output =
-        popen(command, "re"); /* NOLINT(cert-env33-c): the user's own profile has the command */
+        popen(command, "re"); /* NOLINT(bugprone-command-processor): the user's own profile has the command */
     if (output == NULL) {
         rf_err_set(error, RF_IO_ERROR, "credential_process does not start: %s", strerror(errno));
         return NULL;

@@ -36,8 +36,7 @@ public final class RedisClient extends DB {
         }
         try {
             redis = new Jedis(HostAndPort.from(address), DefaultJedisClientConfig.builder()
-                    .ssl(true)
-                    .sslSocketFactory(Tls.trusting(getProperties().getProperty("redis.ca")).getSocketFactory())
+                    .sslOptions(Tls.trustingForRedis(getProperties().getProperty("redis.ca")))
                     .timeoutMillis(2 * WAIT_MILLIS)
                     .build());
         } catch (JedisException e) {

@@ -21,7 +21,6 @@ import org.apache.hc.client5.http.ssl.DefaultClientTlsStrategy;
 import org.apache.hc.core5.http.ContentType;
 import org.apache.hc.core5.http.Header;
 import org.apache.hc.core5.http.HttpStatus;
-import org.apache.hc.core5.http.io.entity.EntityUtils;
 import org.apache.hc.core5.http.io.support.ClassicRequestBuilder;
 import org.apache.hc.core5.io.CloseMode;
 import org.codehaus.jackson.JsonNode;
@@ -255,7 +254,7 @@ public final class RingfortClient extends DB {
                 notedNanos = System.nanoTime();
             }
             Header etag = response.getFirstHeader("ETag");
-            byte[] body = response.getEntity() == null ? new byte[0] : EntityUtils.toByteArray(response.getEntity());
+            byte[] body = response.getEntity() == null ? new byte[0] : response.getEntity().getContent().readAllBytes();
             return new Answer(response.getCode(), etag == null ? null : etag.getValue(), body);
         });
     }
