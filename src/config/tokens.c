@@ -36,6 +36,9 @@ struct token_config {
     char sha256[65];
     char role[64];
     char expires[64];
+    char created[64];
+    char previous_sha256[65];
+    char previous_expires[64];
 };
 
 /* A role, without its name. */
@@ -79,7 +82,16 @@ static const struct rf_setting token_settings[] = {
      "admin, monitor or one of `roles`"},
     {"expires", RF_SET_TEXT, AT(expires), 1, 63, "", NULL, RF_EFFECT_LIVE,
      "as 2027-01-01T00:00:00Z"},
+    {"created", RF_SET_TEXT, AT(created), 1, 63, "", NULL, RF_EFFECT_LIVE,
+     "as 2026-01-01T00:00:00Z; tells short-lived tokens from others"},
+    {"previous_sha256", RF_SET_TEXT, AT(previous_sha256), 1, 64, "", NULL, RF_EFFECT_LIVE,
+     "the hash of the secret before a rotation"},
+    {"previous_expires", RF_SET_TEXT, AT(previous_expires), 1, 63, "", NULL, RF_EFFECT_LIVE,
+     "the end of the grace period"},
 };
+#define N_TOKEN_SETTINGS (sizeof(token_settings) / sizeof(token_settings[0]))
+/* A tokens file has no previous secrets. It lists a token twice instead, so that each secret can be removed alone. */
+#define N_FILE_TOKEN_SETTINGS (N_TOKEN_SETTINGS - 2)
 
 /* Reports a value that the schema accepts and that is wrong all the same. */
 static void refuse(const struct rf_tree *entry, const char *key, const char *text,
@@ -198,8 +210,36 @@ static void take_role(const struct rf_tree *entry, const struct rf_document *doc
     }
 }
 
+/* Reads the hash in the member `key`, unless `digits` is empty. */
+static void take_hash(const struct rf_tree *entry, const char *key, char *digits,
+                      uint8_t ret_hash[32], const struct rf_document *document,
+                      struct rf_problems *problems)
+{
+    for (char *digit = digits; *digit != 0; digit++) {
+        *digit = (char)tolower((unsigned char)*digit);
+    }
+    if (digits[0] != 0 && !rf_hex_read(digits, 32, ret_hash)) {
+        refuse(entry, key, "must be the SHA-256 of the whole token, 64 hex digits", document,
+               problems);
+    }
+}
+
+/* Reads the time in the member `key`, unless `text` is empty. A time before 1970 becomes 0. */
+static void take_time(const struct rf_tree *entry, const char *key, const char *text,
+                      uint64_t *ret_ms, const struct rf_document *document,
+                      struct rf_problems *problems)
+{
+    int64_t ms = 0;
+    if (rf_spelling_instant(rf_slice_str(text), &ms)) {
+        *ret_ms = ms < 0 ? 0 : (uint64_t)ms;
+    } else if (text[0] != 0) {
+        refuse(entry, key, "must look like 2027-01-01T00:00:00Z or 2027-01-01T01:00:00+01:00",
+               document, problems);
+    }
+}
+
 static void take_token(const struct rf_tree *entry, const struct rf_document *document,
-                       struct rf_tokens *tokens, struct rf_problems *problems)
+                       bool is_file, struct rf_tokens *tokens, struct rf_problems *problems)
 {
     struct token_config config = {0};
     struct rf_token     token = {.expires_ms = RF_TOKEN_LASTS};
@@ -208,28 +248,20 @@ static void take_token(const struct rf_tree *entry, const struct rf_document *do
         rf_problem_at(problems, document, entry->line, entry->column,
                       "expected a token: {id, sha256, role}");
     }
-    (void)rf_schema_apply(token_settings, sizeof(token_settings) / sizeof(token_settings[0]),
+    (void)rf_schema_apply(token_settings, is_file ? N_FILE_TOKEN_SETTINGS : N_TOKEN_SETTINGS,
                           document, entry, &config, problems)
         .rc;
-    for (char *digit = config.sha256; *digit != 0; digit++) {
-        *digit = (char)tolower((unsigned char)*digit);
-    }
-    if (config.sha256[0] != 0 && !rf_hex_read(config.sha256, sizeof(token.sha256), token.sha256)) {
-        refuse(entry, "sha256", "must be the SHA-256 of the whole token, 64 hex digits", document,
-               problems);
-    }
+    take_hash(entry, "sha256", config.sha256, token.sha256, document, problems);
+    take_hash(entry, "previous_sha256", config.previous_sha256, token.previous_sha256, document,
+              problems);
     if (config.role[0] != 0 && rf_tokens_role(tokens, config.role) == NULL) {
         refuse(entry, "role", "unknown role; known are 'admin', 'monitor' and those in `roles`",
                document, problems);
     }
-    int64_t expires_ms = 0;
-    if (rf_spelling_instant(rf_slice_str(config.expires), &expires_ms)) {
-        token.expires_ms =
-            expires_ms < 0 ? 0 : (uint64_t)expires_ms; /* before 1970: it has expired as well */
-    } else if (config.expires[0] != 0) {
-        refuse(entry, "expires", "must look like 2027-01-01T00:00:00Z or 2027-01-01T01:00:00+01:00",
-               document, problems);
-    }
+    take_time(entry, "expires", config.expires, &token.expires_ms, document, problems);
+    take_time(entry, "created", config.created, &token.created_ms, document, problems);
+    take_time(entry, "previous_expires", config.previous_expires, &token.previous_expires_ms,
+              document, problems);
     if (problems->count != before) {
         return;
     }
@@ -243,8 +275,9 @@ static void take_token(const struct rf_tree *entry, const struct rf_document *do
     tokens->list[tokens->n++] = token;
 }
 
-static struct rf_result take_document(const struct rf_document *document, struct rf_tokens *tokens,
-                                      struct rf_problems *problems, uint32_t before)
+static struct rf_result take_document(const struct rf_document *document, bool is_file,
+                                      struct rf_tokens *tokens, struct rf_problems *problems,
+                                      uint32_t before)
 {
     struct file_config file = {0};
     (void)rf_schema_apply(file_settings, sizeof(file_settings) / sizeof(file_settings[0]), document,
@@ -264,7 +297,7 @@ static struct rf_result take_document(const struct rf_document *document, struct
                       "tokens: expected a list of {id, sha256, role}");
     } else if (file.tokens != NULL) {
         for (uint32_t i = 0; i < file.tokens->n_children; i++) {
-            take_token(&file.tokens->children[i], document, tokens, problems);
+            take_token(&file.tokens->children[i], document, is_file, tokens, problems);
         }
     }
     return rf_result(problems->count == before ? RF_OK : RF_CONFIG_INVALID);
@@ -309,7 +342,7 @@ struct rf_result rf_tokens_load(const struct rf_node_config *config, struct rf_t
     struct rf_result taken = rf_tree_load(path, &document, problems);
     if (taken.rc != RF_NO_MEMORY) {
         (void)rf_environment_expand(&document, problems);
-        taken = take_document(&document, ret_tokens, problems, before);
+        taken = take_document(&document, true, ret_tokens, problems, before);
     }
     hide_long_words(&problems->text, from);
     rf_document_free(&document);
@@ -371,7 +404,7 @@ struct rf_result rf_tokens_parse(const char *path, struct rf_slice text, struct 
     uint32_t           before = problems->count;
     struct rf_result   taken = rf_tree_parse(path, text, &document, problems);
     if (taken.rc != RF_NO_MEMORY) {
-        taken = take_document(&document, tokens, problems, before);
+        taken = take_document(&document, false, tokens, problems, before);
     }
     rf_document_free(&document);
     return taken;
@@ -467,29 +500,60 @@ struct rf_rate *rf_auth_rate(struct rf_auth *auth, const struct rf_role *role)
     return &auth->rates[N_BUILT_IN + (size_t)(role - auth->tokens.roles)];
 }
 
-/* Of equal ones the one that lasts longer comes first. */
-static int by_hash(const void *a, const void *b)
+static int longest_first(uint64_t left_expires_ms, uint64_t right_expires_ms)
+{
+    return (left_expires_ms < right_expires_ms) - (left_expires_ms > right_expires_ms);
+}
+
+static int by_id(const void *a, const void *b)
 {
     const struct rf_token *left = a, *right = b;
-    int                    order = memcmp(left->sha256, right->sha256, sizeof(left->sha256));
-    int longer = (left->expires_ms < right->expires_ms) - (left->expires_ms > right->expires_ms);
-    return order != 0 ? order : longer;
+    int                    order = strcmp(left->id, right->id);
+    return order != 0 ? order : longest_first(left->expires_ms, right->expires_ms);
+}
+
+static int by_hash(const void *a, const void *b)
+{
+    const struct rf_secret *left = a, *right = b;
+    int                     order = memcmp(left->sha256, right->sha256, sizeof(left->sha256));
+    return order != 0 ? order : longest_first(left->expires_ms, right->expires_ms);
+}
+
+static void add_secret(struct rf_auth *auth, uint32_t index, bool is_previous)
+{
+    const struct rf_token *token = &auth->tokens.list[index];
+    struct rf_secret      *secret = &auth->secrets[auth->n_secrets++];
+    *secret = (struct rf_secret){.expires_ms =
+                                     is_previous ? token->previous_expires_ms : token->expires_ms,
+                                 .token = index,
+                                 .is_previous = is_previous};
+    memcpy(secret->sha256, is_previous ? token->previous_sha256 : token->sha256,
+           sizeof(secret->sha256));
 }
 
 void rf_auth_seal(struct rf_auth *auth)
 {
     rf_assert(auth->tokens.n <= RF_TOKENS_MAX);
-    qsort(auth->tokens.list, auth->tokens.n, sizeof(struct rf_token), by_hash);
+    qsort(auth->tokens.list, auth->tokens.n, sizeof(struct rf_token), by_id);
+    auth->n_secrets = 0;
+    for (uint32_t i = 0; i < auth->tokens.n; i++) {
+        add_secret(auth, i, false);
+        if (auth->tokens.list[i].previous_expires_ms != 0) {
+            add_secret(auth, i, true);
+        }
+    }
+    qsort(auth->secrets, auth->n_secrets, sizeof(struct rf_secret), by_hash);
 }
 
 bool rf_auth_keeps(const struct rf_auth *before, const struct rf_auth *after)
 {
     bool all = before->open == after->open;
-    for (uint32_t i = 0; i < before->tokens.n && all; i++) {
-        const struct rf_token *token = &before->tokens.list[i];
-        const struct rf_token *now = rf_auth_find(after, token->sha256);
-        all = now != NULL && strcmp(now->role, token->role) == 0 &&
-              now->expires_ms >= token->expires_ms;
+    for (uint32_t i = 0; i < before->n_secrets && all; i++) {
+        const struct rf_secret *secret = &before->secrets[i];
+        const struct rf_secret *now = rf_auth_find(after, secret->sha256);
+        all = secret->expires_ms <= after->confirmed_ms ||
+              (now != NULL && now->expires_ms >= secret->expires_ms &&
+               strcmp(rf_auth_token(after, now)->role, rf_auth_token(before, secret)->role) == 0);
     }
     for (uint32_t i = 0; i < before->tokens.n_roles && all; i++) {
         const struct rf_role *role = &before->tokens.roles[i];
@@ -517,15 +581,15 @@ void rf_auth_drop(struct rf_auth *auth)
 }
 
 /* The time that this takes depends on hashes. Nobody can draw conclusions about tokens from it. */
-const struct rf_token *rf_auth_find(const struct rf_auth *auth, const uint8_t sha256[32])
+const struct rf_secret *rf_auth_find(const struct rf_auth *auth, const uint8_t sha256[32])
 {
-    uint32_t from = 0, to = auth->tokens.n;
+    uint32_t from = 0, to = auth->n_secrets;
     while (from < to) {
         uint32_t middle = (from + to) / 2;
-        bool     before = memcmp(auth->tokens.list[middle].sha256, sha256, 32) < 0;
+        bool     before = memcmp(auth->secrets[middle].sha256, sha256, 32) < 0;
         from = before ? middle + 1 : from;
         to = before ? to : middle;
     }
-    bool found = from < auth->tokens.n && memcmp(auth->tokens.list[from].sha256, sha256, 32) == 0;
-    return found ? &auth->tokens.list[from] : NULL;
+    bool found = from < auth->n_secrets && memcmp(auth->secrets[from].sha256, sha256, 32) == 0;
+    return found ? &auth->secrets[from] : NULL;
 }

@@ -42,6 +42,20 @@ struct rf_token {
     char     role[64];
     bool     of_file;    /* or of the cluster */
     uint64_t expires_ms; /* milliseconds since the epoch; RF_TOKEN_LASTS: never */
+    uint64_t created_ms; /* when its expiry was set; 0: unknown */
+    /* After a rotation, the secret that it had before, and the end of the grace period; 0: there is no such secret. */
+    uint8_t  previous_sha256[32];
+    uint64_t previous_expires_ms;
+};
+
+/* An entry of the index by which tokens are looked up. A rotated token has two. */
+struct rf_secret {
+    uint8_t  sha256[32];
+    uint64_t expires_ms;
+    uint32_t token; /* index in the list of tokens */
+    bool     is_previous;
+    /* When the use of this secret was last logged, in seconds since the epoch. */
+    _Atomic uint64_t logged_s;
 };
 
 struct rf_tokens {
@@ -50,11 +64,14 @@ struct rf_tokens {
     struct rf_role  roles[RF_ROLES_MAX]; /* without the built-in ones */
 };
 
-/* Who may use the server. All threads share it, and nobody changes it after rf_auth_seal, but for the rates. */
+/* Who may use the server. All threads share it, and nobody changes it after rf_auth_seal, but for the rates and `logged_s`. */
 struct rf_auth {
     _Atomic uint32_t refs;
-    bool             open; /* auth: none */
-    struct rf_tokens tokens;
+    bool             open;   /* auth: none */
+    struct rf_tokens tokens; /* sorted by id, and then with the one that lasts longest first */
+    uint64_t         confirmed_ms; /* a time that is known to have passed when it was made, or 0 */
+    uint32_t         n_secrets;
+    struct rf_secret secrets[2 * RF_TOKENS_MAX];              /* sorted by hash */
     struct rf_rate   rates[RF_ROLES_BUILT_IN + RF_ROLES_MAX]; /* as rf_auth_role */
     /* The inactive roles and tokens, for rf_inactive_next (server/catalog/rights.h). One reference, or NULL. */
     struct rf_blob *inactive;
@@ -69,7 +86,8 @@ RF_CHECKED struct rf_result rf_tokens_load(const struct rf_node_config *config,
  * that a typo does not delay a revocation. A missing or empty file drops them all. A file that has other text but none of the hashes is
  * taken for the wrong file, and drops none. Returns whether any token was dropped. Blocks. */
 bool rf_tokens_drop_removed(const char *path, struct rf_tokens *tokens);
-/* Like rf_tokens_load, for a text with the form of such a file. Adds to the tokens what is valid; nothing with RF_NO_MEMORY. */
+/* Like rf_tokens_load, for a text with the form of such a file, whose tokens may also have a previous secret.
+ * Adds to the tokens what is valid; nothing with RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_tokens_parse(const char *path, struct rf_slice text,
                                             struct rf_tokens *tokens, struct rf_problems *problems);
 /* Adds tokens and roles of a tokens file to those of the cluster. A role that is there already stays as it is. False: there is no room
@@ -82,14 +100,20 @@ const struct rf_role *rf_tokens_role(const struct rf_tokens *tokens, const char 
 struct rf_auth *rf_auth_new(bool open);
 /* Prepares look-ups: to be called after the last change. */
 void rf_auth_seal(struct rf_auth *auth);
-/* Has everybody still the rights of before? True also when somebody has got more tokens or roles. */
+/* Has everybody still the rights of before? True also when somebody has got more tokens or roles.
+ * Secrets that had expired by the `confirmed_ms` of `after` do not count. */
 bool rf_auth_keeps(const struct rf_auth *before, const struct rf_auth *after);
 /* One more reference. */
 struct rf_auth *rf_auth_take(struct rf_auth *auth);
 /* One reference less. NULL is allowed. */
 void rf_auth_drop(struct rf_auth *auth);
-/* The token with this hash; NULL: there is none. */
-const struct rf_token *rf_auth_find(const struct rf_auth *auth, const uint8_t sha256[32]);
+/* The secret with this hash, which may have expired; NULL: there is none. */
+const struct rf_secret *rf_auth_find(const struct rf_auth *auth, const uint8_t sha256[32]);
+static inline const struct rf_token *rf_auth_token(const struct rf_auth   *auth,
+                                                   const struct rf_secret *secret)
+{
+    return &auth->tokens.list[secret->token];
+}
 
 /* All roles by number: the built-in ones come first. @param i below rf_auth_n_roles */
 static inline uint32_t rf_auth_n_roles(const struct rf_auth *auth)

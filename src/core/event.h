@@ -193,8 +193,10 @@ struct rf_planned_change {
 struct rf_map_entry {
     const char     *name;
     struct rf_slice definition; /* empty for DROP, and for a GRANT that removes the role or token */
-    struct rf_slice previous;   /* RESHAPE: the definition that holds until the rows are streamed */
-    struct rf_blob *blob;       /* one reference; owns the three above */
+    /* RESHAPE: the definition that holds until the rows are streamed.
+     * GRANT: the expired tokens that the same map removes, as for rf_map_remove_rights. */
+    struct rf_slice previous;
+    struct rf_blob *blob; /* one reference; owns the three above */
 };
 
 /* Copies its arguments into a new blob. Without memory, the entry is all zero. */

@@ -198,13 +198,7 @@ int rf_tls_judge_revocation(int valid, X509_STORE_CTX *store)
     return valid;
 }
 
-/* Identifies a CA by the SHA-256 of its public key, which stays the same when its certificate is renewed. */
-struct ca_key {
-    unsigned char sha256[SHA256_DIGEST_LENGTH];
-};
-
-/* @param certificate may be NULL, which fails */
-static bool get_key(const X509 *certificate, struct ca_key *ret_key)
+bool rf_tls_get_key(const X509 *certificate, struct rf_ca_key *ret_key)
 {
     return certificate != NULL &&
            X509_pubkey_digest(certificate, EVP_sha256(), ret_key->sha256, NULL) == 1;
@@ -232,10 +226,10 @@ static int count_sent(const STACK_OF(X509) * chain, const STACK_OF(X509) * sent)
 /* A resumed session is not verified again. So its ticket, which the server encrypts, says for how long the verification holds.
  * The intermediate authorities follow in DER, because a later list may revoke them. */
 struct validity {
-    int64_t       chain_end_s;  /* since the epoch: the first certificate of the chain expires */
-    int64_t       ticket_end_s; /* that, or an earlier end of a revocation list */
-    struct ca_key root;         /* a later CA file may lack it */
-    int64_t       n_sent;       /* from count_sent */
+    int64_t          chain_end_s;  /* since the epoch: the first certificate of the chain expires */
+    int64_t          ticket_end_s; /* that, or an earlier end of a revocation list */
+    struct rf_ca_key root;         /* a later CA file may lack it */
+    int64_t          n_sent;       /* from count_sent */
 };
 
 #define FAR_S (INT64_C(1) << 40)
@@ -280,7 +274,7 @@ static void note_verified(SSL_SESSION *session, X509_STORE_CTX *store)
     STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(store);
     struct validity validity = validity_of(store);
     struct rf_buf   note = {0};
-    bool            whole = get_key(root_of(chain), &validity.root);
+    bool            whole = rf_tls_get_key(root_of(chain), &validity.root);
     validity.n_sent = count_sent(chain, X509_STORE_CTX_get0_untrusted(store));
     rf_buf_append(&note, &validity, sizeof(validity));
     for (int i = 1; i + 1 < sk_X509_num(chain) && whole; i++) {
@@ -482,12 +476,12 @@ static bool is_revoked(X509 *certificate, const SSL_CTX *context)
     return false;
 }
 
-static bool is_trusted(const struct ca_key *wanted, const SSL_CTX *context)
+static bool is_trusted(const struct rf_ca_key *wanted, const SSL_CTX *context)
 {
     STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
     for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
-        struct ca_key key;
-        if (get_key(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i)), &key) &&
+        struct rf_ca_key key;
+        if (rf_tls_get_key(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i)), &key) &&
             memcmp(key.sha256, wanted->sha256, sizeof(key.sha256)) == 0) {
             return true;
         }
@@ -497,8 +491,8 @@ static bool is_trusted(const struct ca_key *wanted, const SSL_CTX *context)
 
 static bool has_ca(const X509 *authority, const SSL_CTX *context)
 {
-    struct ca_key key;
-    return get_key(authority, &key) && is_trusted(&key, context);
+    struct rf_ca_key key;
+    return rf_tls_get_key(authority, &key) && is_trusted(&key, context);
 }
 
 bool rf_tls_client_revoked(const SSL *ssl, const SSL_CTX *context)
@@ -543,6 +537,19 @@ const char *rf_tls_peer_fault(const SSL *ssl, const SSL_CTX *context)
         is_anchored = is_anchored && has_ca(sk_X509_value(chain, i), context);
     }
     return is_anchored ? NULL : "its CA is no longer in tls.ca";
+}
+
+bool rf_tls_peer_root(const SSL *ssl, struct rf_ca_key *ret_key)
+{
+    struct validity validity;
+    if (SSL_get_verify_result(ssl) != X509_V_OK) {
+        return false;
+    }
+    if (get_validity(SSL_get_session(ssl), &validity)) { /* a resumed session has no chain */
+        *ret_key = validity.root;
+        return true;
+    }
+    return rf_tls_get_key(root_of(SSL_get0_verified_chain(ssl)), ret_key);
 }
 
 uint64_t rf_tls_peer_end_ms(const SSL *ssl)

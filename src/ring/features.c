@@ -7,6 +7,7 @@ static const struct {
     const char *name;
 } features[] = {
     {RF_FEATURE_RESTORED_FROM, "`restored_from`"},
+    {RF_FEATURE_TOKEN_ROTATION, "token rotation"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

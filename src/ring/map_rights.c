@@ -59,7 +59,7 @@ void rf_map_receipt_name(const char *name, struct rf_slice text,
 
 /* ---- The next map --------------------------------------------------------------------------- */
 
-static size_t size_of(const struct rf_map *map)
+size_t rf_map_rights_size(const struct rf_map *map)
 {
     size_t bytes = 0;
     for (uint32_t i = 0; i < map->n_rights; i++) {
@@ -129,9 +129,10 @@ static const char *set_text(struct rf_map *map, const char *name, struct rf_slic
 {
     struct rf_map_right *right = find(map, name);
     bool                 is_restore = strcmp(name, RF_RIGHTS_RESTORES) == 0;
-    size_t               more = OVERHEAD + strlen(name) + text.size;
-    if (text.size > RF_RIGHT_TEXT_MAX ||
-        (size_of(map) + more > RF_RIGHTS_BYTES_MAX && !is_restore)) {
+    size_t               added = text.size + (right == NULL ? OVERHEAD + strlen(name) : 0);
+    size_t               freed = right == NULL ? 0 : right->text->size;
+    bool fits = added <= freed || rf_map_rights_size(map) + added - freed <= RF_RIGHTS_BYTES_MAX;
+    if (text.size > RF_RIGHT_TEXT_MAX || (!fits && !is_restore)) {
         return "the cluster has too many roles and tokens: together they may have 128 KiB. Remove "
                "those that nobody uses";
     }
@@ -189,6 +190,20 @@ const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice t
     }
     map->epoch += why == NULL;
     return why;
+}
+
+void rf_map_remove_rights(struct rf_map *map, struct rf_slice digests)
+{
+    rf_assert(digests.size % sizeof(uint64_t) == 0);
+    for (uint32_t i = map->n_rights; digests.size != 0 && i-- > 0;) {
+        uint64_t digest = digest_of(&map->rights[i], 0) | 1;
+        for (size_t at = 0; at < digests.size; at += sizeof(digest)) {
+            if (memcmp(digests.data + at, &digest, sizeof(digest)) == 0) {
+                take_away(map, &map->rights[i]);
+                break;
+            }
+        }
+    }
 }
 
 /* ---- Copies and bytes ----------------------------------------------------------------------- */

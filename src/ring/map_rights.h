@@ -44,6 +44,12 @@ void rf_map_receipt_name(const char *name, struct rf_slice text,
  * of its name, and an inactive one gets its receipt. Granting RF_RIGHTS_RESTORES makes all roles and tokens inactive. */
 const char *rf_map_grant(struct rf_map *map, const char *name, struct rf_slice text);
 
+/* Removes the entries whose rf_map_right_digest is in `digests`, an array of uint64_t. An entry that has changed since then stays.
+ * The epoch is left to the rf_map_grant that follows. */
+void rf_map_remove_rights(struct rf_map *map, struct rf_slice digests);
+/* The bytes that count towards RF_RIGHTS_BYTES_MAX. */
+size_t rf_map_rights_size(const struct rf_map *map);
+
 /* ---- Parts of the functions of map.h that are about rights. */
 void rf_map_rights_fini(struct rf_map *map);
 /* RF_OK, RF_NO_MEMORY. */

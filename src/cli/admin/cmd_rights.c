@@ -21,7 +21,17 @@ static struct {
     const char        *allow, *role, *expires;
     struct rf_cli_list prefixes;
     long               rate;
-} options = {.rate = -1 /* not given */};
+    long               grace_s;
+    bool               redo;
+} options = {.rate = -1, .grace_s = -1 /* not given */};
+
+static bool take_grace(const char *value)
+{
+    uint64_t seconds = 0;
+    bool     good = rf_spelling_seconds(rf_slice_str(value), &seconds) && seconds <= INT32_MAX;
+    options.grace_s = good ? (long)seconds : options.grace_s;
+    return good;
+}
 
 static const struct rf_cli_option option_table[] = {
     {"allow", "LIST", "permissions of the role: any of read,write,delete; or backup",
@@ -36,8 +46,25 @@ static const struct rf_cli_option option_table[] = {
     {"expires", "TIME",
      "when the token expires, as 2040-01-01T00:00:00Z, or from now, as 30d; default never",
      .text = &options.expires},
+    {"expires", "TIME",
+     "new expiry of the token, as 2040-01-01T00:00:00Z, from now, as 90d, or never; default unchanged",
+     .text = &options.expires, .id = "new-expires"},
+    {"grace", "TIME",
+     "how long the previous secret keeps working, at most 90d; 0 retires it now; default 1d",
+     .take = take_grace, .hint = "a duration such as 0, 30m or 7d", .stands_apart = true},
+    {"redo", NULL, "replace the secret from the last rotation, and keep the one before it",
+     .flag = &options.redo, .stands_apart = true},
     {0},
 };
+
+static bool check_name(const char *name)
+{
+    bool good = rf_is_name(name);
+    if (!good) {
+        rf_notice("names have letters, digits and ._-, unlike '%s'", name);
+    }
+    return good;
+}
 
 /* Sends a request. @param name of a role or token, behind the path; NULL: none. Returns an exit code; with RF_EXIT_OK *ret_root is the
  * answer. */
@@ -45,8 +72,7 @@ static int ask(struct rf_cli *cli, const char *method, const char *path, const c
                struct rf_slice body, json_t **ret_root)
 {
     char target[128];
-    if (name != NULL && !rf_is_name(name)) {
-        rf_notice("names have letters, digits and ._-, unlike '%s'", name);
+    if (name != NULL && !check_name(name)) {
         return RF_EXIT_USAGE;
     }
     snprintf(target, sizeof(target), "%s%s%s", path, name == NULL ? "" : "/",
@@ -286,6 +312,54 @@ RF_COMMAND(token_create, .name = "token create", .words = {"NAME", 1, 1}, .asks 
            .help = "create an access token for a role, and print it once",
            .example = "token create shop-1 --role shop");
 
+/* Tells the operator when the old secret and the new one stop working. Standard output has only the secret, so that it can go to a file. */
+static void explain_rotation(json_t *root)
+{
+    const char *previous = rf_cli_text_or_empty(root, "previous_expires");
+    const char *expires = rf_cli_text_or_empty(root, "expires");
+    fprintf(stderr, "the previous secret %s%s\n",
+            previous[0] == 0 ? "no longer works" : "works until ", previous);
+    if (expires[0] != 0 && options.expires == NULL) {
+        fprintf(stderr, "the token still expires at %s, because --expires was not given\n",
+                expires);
+    }
+}
+
+static int run_token_rotate(struct rf_cli *cli)
+{
+    struct rf_buf body = {0};
+    json_t       *root = NULL;
+    char          text[128];
+    if (!check_name(cli->words[0])) {
+        return RF_EXIT_USAGE;
+    }
+    rf_json_open(&body, NULL, "{");
+    if (options.grace_s >= 0) {
+        rf_json_u64(&body, "grace_seconds", (uint64_t)options.grace_s);
+    }
+    if (options.expires != NULL) {
+        rf_json_text(&body, "expires", end_of(options.expires, text));
+    }
+    if (options.redo) {
+        rf_json_bool(&body, "redo", true);
+    }
+    rf_json_close(&body, "}");
+    snprintf(text, sizeof(text), TOKENS "/%s/rotate", cli->words[0]);
+    int code = rf_cli_ask(cli, "POST", text, rf_buf_slice(&body), &root);
+    rf_buf_fini(&body);
+    if (code == RF_EXIT_OK && !cli->json) {
+        explain_rotation(root);
+    }
+    snprintf(text, sizeof(text), "%s\n", rf_cli_text_or_empty(root, "token"));
+    return finish(cli, code, root, text);
+}
+
+RF_COMMAND(
+    token_rotate, .name = "token rotate", .words = {"NAME", 1, 1}, .asks = RF_ANY_NODE,
+    .run = run_token_rotate, .options = option_table, .takes = "grace new-expires redo",
+    .help = "give a token a new secret, print it once, and retire the old one after a grace period",
+    .example = "token rotate shop-1 --grace 2h");
+
 static int run_token_revoke(struct rf_cli *cli)
 {
     json_t *root = NULL;
@@ -305,9 +379,14 @@ static void print_tokens(json_t *tokens, const char *origin)
     json_array_foreach (tokens, i, token) {
         const char *expires = rf_cli_text_or_empty(token, "expires");
         bool        file = rf_cli_is(token, "source", "file");
-        printf("%-24s %-20s %-22s %s\n", rf_cli_text_or_empty(token, "id"),
+        const char *previous = rf_cli_text_or_empty(token, "previous_expires");
+        printf("%-24s %-20s %-22s %s%s%s%s\n", rf_cli_text_or_empty(token, "id"),
                rf_cli_text_or_empty(token, "role"), expires[0] == 0 ? "never" : expires,
-               file ? "tokens file of the node" : origin);
+               file ? "tokens file of the node" : origin,
+               rf_cli_is(token, "expiry", "expired") ? "; EXPIRED"
+               : rf_cli_is(token, "expiry", "soon")  ? "; EXPIRES SOON"
+                                                     : "",
+               previous[0] == 0 ? "" : "; previous secret works until ", previous);
     }
 }
 
@@ -326,4 +405,5 @@ static int run_token_ls(struct rf_cli *cli)
 }
 
 RF_COMMAND(token_ls, .name = "token ls", .asks = RF_ANY_NODE, .run = run_token_ls,
-           .help = "list the access tokens", .example = "token ls");
+           .help = "list the access tokens, and mark those that expire soon",
+           .example = "token ls");

@@ -230,7 +230,9 @@ int rf_cli_problem(const struct rf_cli *cli, const struct rf_http_result *result
     if (result->status == 412 && json_is_string(json_object_get(root, "version"))) {
         fprintf(stderr, "  the item has the version %s\n", rf_cli_text(root, "version"));
     }
-    if (result->status == 401) {
+    if (result->status == 401 && cli->client_cert != NULL && cli->token == NULL) {
+        fprintf(stderr, "  the client certificate is %s\n", cli->client_cert);
+    } else if (result->status == 401) {
         fputs("  the token comes from --token-file or RINGFORT_TOKEN, or from the profile\n",
               stderr);
     }

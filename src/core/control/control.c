@@ -624,3 +624,8 @@ void rf_control_check(const struct rf_control *control)
     rf_rebuild_check(control);
     rf_move_check(control);
 }
+
+uint64_t rf_control_confirmed_time_ms(const struct rf_control *control)
+{
+    return rf_control_confirmed_ms(control);
+}

@@ -127,6 +127,8 @@ uint64_t rf_control_collector(const struct rf_control *control, uint32_t turn);
 /* The feature check. Returns the name of a member that lacks one of the features, or has not said that it has them. NULL: they may be
  * used. Valid until the next step. */
 const char *rf_control_lacks(const struct rf_control *control, uint32_t features);
+/* The wall time that a majority has confirmed, or 0 (rf_clock_confirmed_ms). What is deleted because it has expired is judged by it. */
+uint64_t rf_control_confirmed_time_ms(const struct rf_control *control);
 /* A member of another cluster that misses this node, which has then founded its own in error and must not serve. NULL: there is none. */
 const char *rf_control_rival(const struct rf_control *control);
 /* A node of another side of this cluster that was heard lately, and goes on with a map of its own. NULL: there is none. */

@@ -120,6 +120,10 @@ static const struct rf_field fields[] = {
      "`admin`, `monitor` or a role of the cluster."},
     {"expires", "{\"type\":\"string\",\"format\":\"date-time\"}",
      "When the token expires, in RFC 3339 format: `2040-01-01T00:00:00Z`. Default: never."},
+    {"grace_seconds", "{\"type\":\"integer\",\"minimum\":0,\"maximum\":7776000}",
+     "How long the previous secret keeps working. 0 retires all earlier secrets immediately. Default: 86400."},
+    {"redo", YES_NO,
+     "Replace the secret from the last rotation, for example because it was lost. The secret before it keeps its grace period."},
     {"sha256", "{\"type\":\"string\",\"pattern\":\"^[0-9a-f]{64}$\"}", "SHA-256 of the token."},
     {"partition", "{\"type\":\"integer\",\"minimum\":0,\"maximum\":255}",
      "Number of the storage partition, below the inventory's `partitions`. Default: 0."},
@@ -174,6 +178,9 @@ static const struct {
     {"prefix:log", {"prefix", TEXT, "Only keys that begin with this prefix."}},
     {"table:one", {"table", TABLE, "Name of the table."}},
     {"table:all", {"table", TABLE, "Only this table. Default: all tables."}},
+    {"expires:rotated",
+     {"expires", TEXT,
+      "When the token expires from now on, in RFC 3339 format, or `never`. Default: its expiry stays the same."}},
 };
 
 static const struct rf_field *find_field(struct rf_slice id)

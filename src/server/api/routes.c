@@ -597,10 +597,29 @@ static const struct rf_route list[] = {
      rf_api_token_activate, .id = "activateToken", .shape = "Changed", .spreads = true,
      .summary = "Activate a restored token", .text = "Its role must be active.",
      .answer = "{\"id\":\"ci\",\"state\":\"done\"}", .errors = of_right},
+    {RF_HTTP_POST, "/admin/v1/tokens/{id}/rotate", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
+     rf_api_token_rotate, .id = "rotateToken", .shape = "NewToken", .spreads = true,
+     .summary = "Give an access token a new secret",
+     .text =
+         "The token keeps its id, its role and its idempotency keys. The previous secret works until the grace period ends. "
+         "The response is 409 while a node runs release 0.4.0, and during a grace period unless the request has `redo` or a `grace_seconds` of 0.",
+     .body = "grace_seconds expires:rotated redo", .example = "{\"grace_seconds\":3600}",
+     .answer =
+         "{\"id\":\"ci\",\"role\":\"app\",\"token\":\"rft_2c26b46b68ffc68ff99b453c1d30413413422d70\","
+         "\"previous_expires\":\"2027-01-01T01:00:00Z\",\"state\":\"done\"}",
+     .errors = of_right},
     {RF_HTTP_DELETE, "/admin/v1/tokens/{id}", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
      rf_api_token_revoke, .id = "revokeToken", .shape = "Changed", .spreads = true,
      .summary = "Revoke an access token on all nodes",
      .answer = "{\"id\":\"ci\",\"state\":\"done\"}", .errors = of_right},
+    {RF_HTTP_GET, "/admin/v1/certificates", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON,
+     rf_api_certificates, .id = "getCertificates", .shape = "Certificates",
+     .summary = "List the certificate authorities that this node trusts, and what depends on each",
+     .text = "For `ringfort cert status`, which shows when the next step of a CA rotation is safe.",
+     .answer =
+         "{\"authorities\":[{\"name\":\"Ringfort CA (prod)\",\"key_id\":\"5f0c2d7e91b3a468\",\"signs_node\":true,"
+         "\"accepts\":true,\"node_connections\":4,\"client_connections\":1,\"clients\":[\"shop-1\"]}]}",
+     .errors = of_query},
     {RF_HTTP_GET, "/admin/v1/inventory", RF_RIGHT_BACKUP, RF_CLASS_SMALL, JSON, rf_api_inventory,
      .id = "getInventory", .shape = "Inventory",
      .summary = "Get the cluster metadata that a backup stores in addition to the items",

@@ -17,6 +17,8 @@ struct rf_rights {
     int64_t requests_per_second;
     /* Digest of the map's roles and tokens that all shards last received. */
     uint64_t digest;
+    /* The wall time that a majority had confirmed when the map was last applied, or 0. */
+    uint64_t confirmed_ms;
     /* Both sources merged, for the shards; holds a reference. */
     struct rf_auth *auth;
 };

@@ -5,8 +5,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/spelling.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "ring/map_rights.h"
@@ -78,6 +80,7 @@ static bool join(struct rf_catalog *catalog, struct rf_blob *inactive)
         return false;
     }
     auth->tokens = rights->cluster;
+    auth->confirmed_ms = rights->confirmed_ms;
     auth->inactive = inactive == NULL ? NULL : rf_blob_take(inactive);
     if (!rf_tokens_add(&auth->tokens, &rights->file)) {
         rf_log(
@@ -151,6 +154,39 @@ enum rf_rc rf_rights_parse(const char *name, struct rf_slice text, struct rf_rol
     rf_mem_free(tokens);
     rf_problems_fini(&problems);
     return rc;
+}
+
+static void put_hash(struct rf_buf *text, const char *member, const uint8_t hash[32])
+{
+    char digits[65];
+    rf_hex_write(hash, 32, digits);
+    rf_json_text(text, member, digits);
+}
+
+void rf_rights_put_time(struct rf_buf *text, const char *member, uint64_t ms)
+{
+    char time[32];
+    rf_spelling_write_instant((int64_t)ms, time);
+    rf_json_text(text, member, time);
+}
+
+void rf_rights_put_token(struct rf_buf *text, const struct rf_token *token)
+{
+    rf_json_open(text, NULL, "{");
+    rf_json_text(text, "id", token->id);
+    rf_json_text(text, "role", token->role);
+    put_hash(text, "sha256", token->sha256);
+    if (token->expires_ms != RF_TOKEN_LASTS) {
+        rf_rights_put_time(text, "expires", token->expires_ms);
+    }
+    if (token->created_ms != 0) {
+        rf_rights_put_time(text, "created", token->created_ms);
+    }
+    if (token->previous_expires_ms != 0) {
+        put_hash(text, "previous_sha256", token->previous_sha256);
+        rf_rights_put_time(text, "previous_expires", token->previous_expires_ms);
+    }
+    rf_json_close(text, "}");
 }
 
 /* ---- Changes ------------------------------------------------------------------------------ */
@@ -233,7 +269,7 @@ static enum rf_rc check_token(const struct rf_map *map, const char *id, bool kno
     }
     if (known || count(map, RF_RIGHTS_TOKEN) >= RF_RIGHTS_TOKENS_MAX) {
         snprintf(ret_why, 320,
-                 known ? "there is a token '%s' already: revoke it first, or use another name"
+                 known ? "there is a token '%s' already: rotate or revoke it, or use another name"
                        : "no token '%s': the cluster has too many; revoke some",
                  id);
         return RF_CONFLICT;
@@ -304,9 +340,30 @@ static enum rf_rc check_offer(const struct rf_map *map, const struct rf_map_entr
     return RF_INVALID_VALUE;
 }
 
+/* Without this check, a rotation could undo a revocation or another rotation that the sender has not seen yet. */
+static enum rf_rc check_unchanged(const struct rf_map *map, const struct rf_map_entry *right,
+                                  char ret_why[320])
+{
+    struct rf_slice text = rf_map_right_text(map, right->name);
+    json_t         *root = json_loadb((const char *)text.data, text.size, 0, NULL);
+    const char     *digits = json_string_value(json_object_get(root, "sha256"));
+    uint8_t         hash[32];
+    bool            is_same = digits != NULL && rf_hex_read(digits, sizeof(hash), hash) &&
+                              rf_slice_eq(rf_slice(hash, sizeof(hash)), right->previous);
+    json_decref(root);
+    if (!is_same) {
+        snprintf(ret_why, 320,
+                 "another request has just rotated or revoked the token; see `ringfort token ls`");
+    }
+    return is_same ? RF_OK : RF_CONFLICT;
+}
+
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
                            const struct rf_map_entry *right, char ret_why[320])
 {
+    if (right->previous.size != 0) {
+        return check_unchanged(map, right, ret_why);
+    }
     const char *active = name_of(right->name, RF_RIGHT_INACTIVE);
     const char *role = name_of(active == NULL ? right->name : active, RF_RIGHTS_ROLE);
     bool        removes = right->definition.size == 0;
@@ -365,6 +422,7 @@ static void put_inactive(const struct rf_map *map, const char *prefix, const cha
         }
         json_t *content = json_loadb((const char *)right->text->data, right->text->size, 0, NULL);
         json_object_del(content, "sha256");
+        json_object_del(content, "previous_sha256");
         json_object_set_new(content, member, json_string(name));
         json_object_set_new(content, "source", json_string("cluster"));
         char *json = json_dumps(content, JSON_COMPACT);

@@ -1,7 +1,8 @@
 /* Who may use the server: tokens and roles of this node's tokens file, and those of the cluster's map, which all nodes have.
  *
  * In the map (ring/map_rights.h) a role has the name "role/NAME", and a token "token/ID". Their texts are JSON, and have the same members
- * as in a tokens file. Inactive ones have RF_RIGHT_INACTIVE before their names. */
+ * as in a tokens file, and after a rotation `previous_sha256` and `previous_expires`.
+ * Inactive ones have RF_RIGHT_INACTIVE before their names. */
 #ifndef RF_SERVER_CATALOG_RIGHTS_H
 #define RF_SERVER_CATALOG_RIGHTS_H
 
@@ -33,10 +34,16 @@ struct rf_inactive {
 bool rf_inactive_next(const struct rf_auth *auth, size_t *offset, struct rf_inactive *ret_entry);
 
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
- * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it.
+ * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it. If it has `previous`, it
+ * replaces or removes an active token only while that is the hash of its secret (compare-and-set).
  * Thread: any. */
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
                            const struct rf_map_entry *right, char ret_why[320]);
+/* Appends the text of a token in the map. Times are rounded down to seconds. A token with `created_ms` or a previous secret needs
+ * RF_FEATURE_TOKEN_ROTATION. Thread: any. */
+void rf_rights_put_token(struct rf_buf *text, const struct rf_token *token);
+/* Appends a JSON member with a time in UTC, which is the one form that nodes of all releases read in the map. Thread: any. */
+void rf_rights_put_time(struct rf_buf *text, const char *member, uint64_t ms);
 /* Reads the text of a role. RF_OK; else RF_INVALID_VALUE or RF_NO_MEMORY with a sentence. Thread: any. */
 enum rf_rc rf_rights_parse(const char *name, struct rf_slice text, struct rf_role *ret_role,
                            char ret_why[256]);

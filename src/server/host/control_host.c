@@ -479,6 +479,7 @@ static void on_watch(uv_timer_t *timer)
     if (host->view != NULL) {
         rf_apply_rights(host);
         rf_deactivation_tick(host);
+        rf_expired_tokens_tick(host);
     }
 }
 

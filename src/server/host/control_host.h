@@ -8,6 +8,7 @@
 #include "server/host/control/reports.h"
 #include "server/host/control/seed_names.h"
 #include "server/host/server.h"
+#include "server/host/control/expired_tokens.h"
 #include "server/host/control/topology.h"
 
 struct rf_control_host {
@@ -18,6 +19,7 @@ struct rf_control_host {
     struct rf_reports        reports;
     struct rf_heap_watch     heap;
     struct rf_topology       topology;
+    struct rf_expired_tokens expired_tokens;
     struct rf_plugin_reloads reloads;
     struct rf_event_queue    queue;
     struct rf_effect        *effects;

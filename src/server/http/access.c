@@ -6,9 +6,10 @@
 #include "base/assert.h"
 #include "io/crypto.h"
 #include "server/http/connection.h"
+#include "server/http/credential_report.h"
 
 struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice header, uint64_t wall_ms,
-                               const struct rf_token **ret_token)
+                               const struct rf_secret **ret_secret)
 {
     static const char scheme[] = "bearer ";
     uint8_t           hash[32];
@@ -23,9 +24,9 @@ struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice heade
         return rf_result(RF_UNAUTHENTICATED);
     }
     rf_sha256(rf_slice(header.data + skip, header.size - skip), hash);
-    *ret_token = rf_auth_find(auth, hash);
-    return rf_result(*ret_token != NULL && (*ret_token)->expires_ms > wall_ms ? RF_OK
-                                                                              : RF_UNAUTHENTICATED);
+    *ret_secret = rf_auth_find(auth, hash);
+    return rf_result(
+        *ret_secret != NULL && (*ret_secret)->expires_ms > wall_ms ? RF_OK : RF_UNAUTHENTICATED);
 }
 
 /* The role that the client's certificate has; "": none. Another member names it when it hands over a request (relay.h). */
@@ -49,16 +50,24 @@ static bool is_of_other_page(const struct rf_http_request *request)
            !rf_slice_is(rf_http_header(request, "sec-fetch-site"), "same-origin");
 }
 
+/* Has the client shown a certificate that gave it no role in the handshake? */
+static bool has_useless_certificate(const struct rf_http_conn *http)
+{
+    const SSL *ssl = rf_conn_ssl(http->conn);
+    return !http->is_member && http->role[0] == 0 && ssl != NULL &&
+           SSL_get0_peer_certificate(ssl) != NULL;
+}
+
 /* Finds out who the client is. The user of the unix socket goes before a header, and that before the certificate of the connection. */
 static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
 {
-    const struct rf_auth  *auth = exchange->host->live.auth;
-    struct rf_slice        header = rf_http_header(exchange->request, "authorization");
-    struct rf_time         now = rf_loop_now(&exchange->host->base.loop);
-    uint64_t               cluster_ms = rf_shard_expiry_time_ms(exchange->host->shard, now);
-    const struct rf_token *token = NULL;
-    const char            *role = certified_role(exchange);
-    char                  *principal = exchange->principal; /* a copy: tokens may be loaded anew */
+    const struct rf_auth   *auth = exchange->host->live.auth;
+    struct rf_slice         header = rf_http_header(exchange->request, "authorization");
+    struct rf_time          now = rf_loop_now(&exchange->host->base.loop);
+    uint64_t                cluster_ms = rf_shard_expiry_time_ms(exchange->host->shard, now);
+    const struct rf_secret *secret = NULL;
+    const char             *role = certified_role(exchange);
+    char                   *principal = exchange->principal; /* a copy: tokens may be loaded anew */
     if (exchange->conn->is_local) {
         snprintf(principal, sizeof(exchange->principal), "uid:%u", exchange->conn->uid);
         role = "admin";
@@ -70,20 +79,30 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
         /* A revocation ends the role by this node's own clock. */
         if (exchange->expires_ms != 0 &&
             (exchange->expires_ms <= now.wall_ms || exchange->expires_ms <= cluster_ms)) {
-            snprintf(ret_detail, 200,
-                     "the client certificate has expired or is revoked; connect with a new one");
+            rf_report_certificate(exchange, ret_detail);
             return RF_UNAUTHENTICATED;
         }
         snprintf(principal, sizeof(exchange->principal), "role:%.58s", role); /* of a certificate */
-    } else if (rf_ok(rf_auth_check(auth, header, cluster_ms, &token))) {
+    } else if (rf_ok(rf_auth_check(auth, header, cluster_ms, &secret))) {
+        const struct rf_token *token = rf_auth_token(auth, secret);
         _Static_assert(sizeof(token->id) <= sizeof(exchange->principal), "an id fits");
         memcpy(principal, token->id, sizeof(token->id));
         role = token->role;
-        exchange->expires_ms = token->expires_ms == RF_TOKEN_LASTS
+        exchange->expires_ms = secret->expires_ms == RF_TOKEN_LASTS
                                    ? RF_TOKEN_LASTS
-                                   : now.wall_ms + (token->expires_ms - cluster_ms);
+                                   : now.wall_ms + (secret->expires_ms - cluster_ms);
+        if (secret->is_previous) {
+            rf_report_previous_secret(exchange, secret);
+        }
     } else if (header.data != NULL && rf_shard_view(exchange->host->shard) == NULL) {
         return RF_STARTING; /* it does not know the tokens of the cluster yet */
+    } else if (secret != NULL) {
+        rf_report_expired_secret(exchange, secret, ret_detail);
+        return RF_UNAUTHENTICATED;
+    } else if (header.data == NULL && has_useless_certificate(exchange->conn)) {
+        exchange->expires_ms = 1; /* as for a revoked one, which closes the connection */
+        rf_report_certificate(exchange, ret_detail);
+        return RF_UNAUTHENTICATED;
     } else {
         snprintf(ret_detail, 200, "%s",
                  header.data == NULL ? "send Authorization: Bearer <token>"

@@ -7,10 +7,10 @@
 
 struct rf_exchange;
 
-/* Checks the value of an Authorization header. RF_OK with the token, which `auth` owns, or
- * RF_UNAUTHENTICATED. Thread: any. */
+/* Checks the value of an Authorization header. RF_OK with the secret, which `auth` owns, or RF_UNAUTHENTICATED.
+ * A secret that has expired is returned all the same, so that the caller can report it. Thread: any. */
 RF_CHECKED struct rf_result rf_auth_check(const struct rf_auth *auth, struct rf_slice header,
-                                          uint64_t wall_ms, const struct rf_token **ret_token);
+                                          uint64_t wall_ms, const struct rf_secret **ret_secret);
 
 /* Checks whether the client may use the exchange's route, and stores its name and its role in the exchange. Returns
  * RF_OK, RF_UNAUTHENTICATED or RF_FORBIDDEN with a sentence. Thread: that of the exchange's host. */

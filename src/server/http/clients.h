@@ -84,6 +84,8 @@ struct rf_clients {
     uv_timer_t             readers_timer;
     /* One limiter for status 500, and one for all other failures, which may be far more frequent. */
     struct rf_failure_log failures[2];
+    /* The limiter of credential_report.c, which counts by the minute. */
+    struct rf_failure_log refused_certificates;
     struct rf_http_conn  *conns;
     uint32_t              n_conns;
     /* Requests that are still running after their clients disconnected. */

@@ -81,6 +81,9 @@ def the_other_calls(probe):
     for kind in ("roles", "tokens"):
         ask(f"GET {ADMIN}/{kind}")
         ask(f"POST {ADMIN}/{kind}/restored/activate")
+    ask(f"POST {ADMIN}/tokens/restored/rotate", {"grace_seconds": 60, "expires": "2099-01-01T00:00:00Z"})
+    for path in ("tokens", "certificates"):
+        ask(f"GET {ADMIN}/{path}")
     ask(f"POST {ADMIN}/plugins/enable?plugin=conflict-lww")
     for kind, body in (("compactions", None), ("repairs", {})):
         job = ask(f"POST {ADMIN}/{kind}", body).json()["id"]

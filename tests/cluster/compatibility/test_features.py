@@ -65,7 +65,17 @@ def restored_from(cluster, lacks):
     assert ("restored_from" in cluster.ask(first, "table", "show", "beside")) != lacks
 
 
-CASES = {"RESTORED_FROM": restored_from}
+def token_rotation(cluster, lacks):
+    """Until then, a new token also goes without `created`, with which n3 would ignore it."""
+    first, name = cluster.nodes[0], f"lacks-{lacks}"
+    assert first.request("POST", "/admin/v1/tokens", json={"id": name, "role": "monitor", "expires": "2099-01-01T00:00:00Z"}).ok
+    (listed,) = [one for one in first.request("GET", "/admin/v1/tokens").json()["tokens"] if one["id"] == name]
+    assert ("created" in listed) != lacks
+    for grace in (60, 0):
+        check_answer(first.request("POST", f"/admin/v1/tokens/{name}/rotate", json={"grace_seconds": grace}), lacks, "token rotation")
+
+
+CASES = {"RESTORED_FROM": restored_from, "TOKEN_ROTATION": token_rotation}
 
 # The settings of tables that release 0.4.0 knows.
 BASE_SETTINGS = {"version", "table", "replication.n", "replication.write_quorum", "replication.read_quorum", "replication.regions", "replication.quorum",

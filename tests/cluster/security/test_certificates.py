@@ -1,5 +1,6 @@
 """Certificates that expire, intermediate authorities, revocation lists and curves."""
 import datetime
+import re
 import socket
 import ssl
 import time
@@ -7,6 +8,7 @@ import time
 import pytest
 from harness.cluster import Cluster, until
 from harness.edge import Raw, hello, make_ca, make_cert, one_node, run, start_fails
+from harness.rights import Client
 from harness.settings import SHORT_TIMEOUT
 
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
@@ -119,7 +121,31 @@ def test_a_role_ends_with_its_certificate(node, root, tmp_path):
         assert (session.status(), session.status()) == (200, 200) and session.socket.session_reused
     until(lambda: time.time() > end + 1, "the certificates have expired")
     assert sessions[0].send(STATUS).response()[0] == 401 and sessions[0].closed()
+    node.wait_log("the certificate has expired")
     assert [session.status() for session in sessions] == [401] * len(sessions)
+
+
+def test_a_refused_certificate_is_explained(node, root, tmp_path):
+    """The client learns the reason, and the log names the certificate. A flood of such requests is not logged in full."""
+    end, foreign = int(time.time()) - 3600, Authority(make_ca(tmp_path / "foreign", "unknown CA"))
+    expired, revoked = root.issue(ROLE, tmp_path / "expired", end=end), root.issue(ROLE, tmp_path / "revoked")
+    (node.dir / "crl.pem").write_text(root.crl(revoked[0]))
+    set_tls(node, "crl: crl.pem")
+    reload(node)
+    reasons = {expired: time.strftime("has expired: it was valid until %Y-%m-%dT%H:%M:%SZ", time.gmtime(end)), revoked: "is revoked",
+               foreign.issue(ROLE, tmp_path / "stranger"): "is from a CA that is not in this node's tls.ca",
+               root.issue("ringfort://other/role/admin", tmp_path / "elsewhere"): "names no role"}
+    for cert, reason in reasons.items():
+        answer = Client(node.cluster, cert=tuple(map(str, cert))).ask(node, "GET", "/admin/v1/tables")
+        assert answer.status_code == 401 and reason in answer.json()["detail"] and "Bearer" not in answer.text, answer.text
+        node.wait_log(f"the certificate {reason}")
+    assert re.search(r'event=client_certificate_refused remote=127.0.0.1:\d+ name="[^"]*-expired" serial="[0-9A-F]+"', node.log())
+    said = node.cluster.cli("status", "--url", node.url, "--ca", node.cluster.dir / "ca.crt", "--client-cert", expired[0], "--client-key", expired[1],
+                            check=False).stderr
+    assert "has expired" in said and str(expired[0]) in said and "RINGFORT_TOKEN" not in said
+    assert Client(node.cluster, node.cluster.token, tuple(map(str, expired))).ask(node, "GET", "/admin/v1/tables").ok
+    flood = Session(node, expired, VERSIONS[1])
+    assert {flood.status() for _ in range(30)} == {401} and node.log().count("client_certificate_refused") <= 20
 
 
 def test_a_revoked_authority(node, root, tmp_path):

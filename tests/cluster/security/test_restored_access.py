@@ -142,6 +142,34 @@ def start_watched(nodes, clients):
         until(is_refused, f"{node.name} refuses the clients")
 
 
+def rotate_kept(cluster):
+    """Returns clients with the previous and the new secret of a token in its grace period."""
+    previous = grant(cluster)[0]
+    return [previous, Client(cluster, cluster.nodes[0].request("POST", "/admin/v1/tokens/kept/rotate").json()["token"])]
+
+
+def test_a_backup_has_only_the_new_secret_of_a_rotated_token(cluster, tmp_path):
+    clients = rotate_kept(cluster)
+    run("create", "--to", tmp_path / "backups", cluster=cluster)
+    assert "kept" in backup("restore", "--from", tmp_path / "backups", "--replace", cluster=cluster)["tokens"]
+    assert statuses(cluster.nodes[0], clients) == [200, 200]
+    with Cluster() as new:
+        run("restore", "--from", tmp_path / "backups", cluster=new)
+        assert "activate it first" in new.ask(new.nodes[0], "token", "rotate", "kept", code=1)
+        new.ask(new.nodes[0], "token", "activate", "kept")
+        assert statuses(new.nodes[0], clients) == [401, 200]
+
+
+def test_snapshots_deactivate_both_secrets_of_a_rotated_token(cluster):
+    node, clients = cluster.nodes[0], rotate_kept(cluster)
+    take_snapshots(cluster)
+    restore_all(cluster)
+    start_watched(cluster.nodes, clients)
+    assert "sha256" not in node.request("GET", "/admin/v1/tokens").text
+    cluster.ask(node, "token", "activate", "kept")
+    assert statuses(node, clients) == [200, 200]
+
+
 def test_a_cluster_restored_from_snapshots(cluster, tmp_path):
     """Activation is not undone by a restart, or by a node that is restored late. A second restore deactivates the tokens again."""
     n1, n2, n3 = cluster.nodes

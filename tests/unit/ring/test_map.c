@@ -287,7 +287,8 @@ static struct rf_map convert(struct rf_buf *bytes)
     assert_rc(RF_WRONG_VERSION, rf_map_decode(rf_buf_slice(bytes), &map));
     assert_rc_ok(rf_map_convert(bytes, 77));
     assert_rc_ok(rf_map_decode(rf_buf_slice(bytes), &map));
-    assert_true(map.epoch == 1 && map.features == (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM));
+    assert_true(map.epoch == 1 && map.features == (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM |
+                                                   RF_FEATURE_TOKEN_ROTATION));
     rf_buf_clear(bytes);
     return map;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "config/token_expiry.h"
 #include "ring/map_rights.h"
 #include "server/catalog/rights.h"
 #include "server/http/access.h"
@@ -41,9 +42,9 @@ static int set_up(void **state)
 /* Returns the id of the token in the header; NULL if it is refused. */
 static const char *who(const char *header)
 {
-    const struct rf_token *token = NULL;
-    bool known = rf_ok(rf_auth_check(&auth, rf_slice_str(header), NOW_MS, &token));
-    return known ? token->id : NULL;
+    const struct rf_secret *secret = NULL;
+    bool known = rf_ok(rf_auth_check(&auth, rf_slice_str(header), NOW_MS, &secret));
+    return known ? rf_auth_token(&auth, secret)->id : NULL;
 }
 
 /* Each token is accepted with its own id until it expires, whatever the case of the scheme. All others are
@@ -78,9 +79,11 @@ static void every_byte_counts(void **state)
     add_token("rft_one", "one", RF_TOKEN_LASTS);
     for (size_t i = 0; i < 32; i++) {
         auth.tokens.list[0].sha256[i] ^= 1;
+        rf_auth_seal(&auth);
         assert_null(who("Bearer rft_one"));
         auth.tokens.list[0].sha256[i] ^= 1;
     }
+    rf_auth_seal(&auth);
     assert_string_equal("one", who("Bearer rft_one"));
 }
 
@@ -241,6 +244,138 @@ static void inactive_rights(void **state)
     rf_map_fini(&map);
 }
 
+/* Both secrets of a rotated token have its id, until the grace period ends. */
+static void previous_secrets_end_first(void **state)
+{
+    (void)state;
+    for (uint64_t left_ms = 0; left_ms <= 1; left_ms++) {
+        auth.tokens.n = 0;
+        add_token("rft_new", "app", RF_TOKEN_LASTS);
+        SHA256((const uint8_t *)"rft_previous", strlen("rft_previous"),
+               auth.tokens.list[0].previous_sha256);
+        auth.tokens.list[0].previous_expires_ms = NOW_MS + left_ms;
+        rf_auth_seal(&auth);
+        assert_string_equal("app", who("Bearer rft_new"));
+        assert_int_equal(left_ms != 0, who("Bearer rft_previous") != NULL);
+    }
+}
+
+static void removing_expired_tokens_disturbs_nobody(void **state)
+{
+    static struct rf_auth before;
+    (void)state;
+    before = auth;
+    auth.tokens.n = 0;
+    add_token("rft_one", "one", RF_TOKEN_LASTS);
+    rf_auth_seal(&auth);
+    auth.confirmed_ms = NOW_MS;
+    assert_false(rf_auth_keeps(&before, &auth));
+    auth.confirmed_ms = NOW_MS + 1;
+    assert_true(rf_auth_keeps(&before, &auth));
+}
+
+#define HASH_1 "1111111111111111111111111111111111111111111111111111111111111111"
+#define HASH_2 "2222222222222222222222222222222222222222222222222222222222222222"
+/* As release 0.5.0 stores it in the map. Later releases must keep reading this text. */
+#define ROTATED                                                                                    \
+    "{\"id\":\"a\",\"role\":\"admin\",\"sha256\":\"" HASH_2                                        \
+    "\",\"expires\":\"2027-04-01T00:00:00Z\","                                                     \
+    "\"created\":\"2027-01-01T00:00:00Z\",\"previous_sha256\":\"" HASH_1                           \
+    "\",\"previous_expires\":\"2027-01-02T00:00:00Z\"}"
+
+static void rotated_tokens_keep_their_text(void **state)
+{
+    static struct rf_tokens tokens;
+    struct rf_problems      problems = {0};
+    struct rf_buf           text = {0};
+    (void)state;
+    assert_true(rf_ok(rf_tokens_parse("map", KEY("tokens: [" ROTATED "]"), &tokens, &problems)));
+    assert_int_equal(RF_TOKEN_DAY_MS,
+                     tokens.list[0].previous_expires_ms - tokens.list[0].created_ms);
+    rf_rights_put_token(&text, &tokens.list[0]);
+    assert_true(rf_slice_is(rf_buf_slice(&text), ROTATED));
+    rf_buf_fini(&text);
+    rf_problems_fini(&problems);
+}
+
+/* A rotation by a node that has missed a revocation or another rotation must not undo it. */
+static void stale_rotations_are_refused(void **state)
+{
+    struct rf_map       map = {.epoch = 1};
+    uint8_t             hash[32];
+    char                why[320];
+    struct rf_map_entry rotation = {
+        .name = "token/a", .definition = KEY(ROTATED), .previous = rf_slice(hash, sizeof(hash))};
+    (void)state;
+    memset(hash, 0x22, sizeof(hash));
+    assert_int_equal(RF_CONFLICT, rf_rights_check(&map, &auth.tokens, &rotation, why));
+    assert_null(rf_map_grant(&map, "token/a", KEY(ROTATED)));
+    assert_int_equal(RF_OK, rf_rights_check(&map, &auth.tokens, &rotation, why));
+    memset(hash, 0x11, sizeof(hash));
+    assert_int_equal(RF_CONFLICT, rf_rights_check(&map, &auth.tokens, &rotation, why));
+    rf_map_fini(&map);
+}
+
+/* An expired token may have been given a new expiry while its removal was under way. */
+static void changed_tokens_are_not_removed(void **state)
+{
+    struct rf_map map = {.epoch = 1};
+    (void)state;
+    assert_null(rf_map_grant(&map, "token/a", KEY("expired")));
+    assert_null(rf_map_grant(&map, "token/b", KEY("expired")));
+    uint64_t digests[] = {rf_map_right_digest(&map, "token/a"),
+                          rf_map_right_digest(&map, "token/b")};
+    assert_null(rf_map_grant(&map, "token/b", KEY("renewed")));
+    rf_map_remove_rights(&map, rf_slice(digests, sizeof(digests)));
+    assert_int_equal(1, map.n_rights);
+    assert_string_equal("token/b", map.rights[0].name);
+    rf_map_fini(&map);
+}
+
+/* Otherwise an operator could not even restrict a role, or replace a stolen secret. */
+static void a_full_map_takes_replacements(void **state)
+{
+    struct rf_map map = {.epoch = 1};
+    char          name[32];
+    uint32_t      n = 0;
+    (void)state;
+    do {
+        snprintf(name, sizeof(name), "role/%04u", n++);
+    } while (rf_map_grant(&map, name, KEY(HASH_1)) == NULL);
+    assert_null(rf_map_grant(&map, "role/0000", KEY(HASH_2)));
+    assert_non_null(rf_map_grant(&map, "role/0000", KEY(HASH_1 HASH_1 HASH_1)));
+    rf_map_fini(&map);
+}
+
+static void warnings_depend_on_the_lifetime(void **state)
+{
+    static const struct {
+        const char *id;
+        uint64_t    created, expires; /* days; today is 1000 */
+    } tokens[] = {
+        {"year-early", 700, 1031},  {"year", 700, 1030},        {"month-early", 980, 1008},
+        {"month", 979, 1007},       {"week", 994, 1001},        {"unknown", 0, 1002},
+        {"just-expired", 700, 994}, {"long-expired", 700, 993}, {"replaced", 700, 1001},
+        {"replaced", 999, 1400},
+    };
+    static const char *const expected[] = {"just-expired", "unknown", "month", "year"};
+    const struct rf_token   *first[4];
+    (void)state;
+    memset(&auth, 0, sizeof(auth));
+    for (size_t i = 0; i < sizeof(tokens) / sizeof(tokens[0]); i++) {
+        add_token(tokens[i].id, tokens[i].id, tokens[i].expires * RF_TOKEN_DAY_MS);
+        auth.tokens.list[i].created_ms = tokens[i].created * RF_TOKEN_DAY_MS;
+    }
+    add_token("rft_lasting", "lasting", RF_TOKEN_LASTS);
+    rf_auth_seal(&auth);
+    for (uint32_t max = 0; max <= 4; max++) {
+        assert_int_equal(4, rf_tokens_expiring(&auth, 1000 * RF_TOKEN_DAY_MS, first, max));
+        for (uint32_t i = 0; i < max; i++) {
+            assert_string_equal(expected[i], first[i]->id);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,6 +388,13 @@ int main(void)
         cmocka_unit_test_setup(roles_are_whole, set_up),
         cmocka_unit_test_setup(losses_are_seen, set_up),
         cmocka_unit_test(inactive_rights),
+        cmocka_unit_test_setup(previous_secrets_end_first, set_up),
+        cmocka_unit_test_setup(removing_expired_tokens_disturbs_nobody, set_up),
+        cmocka_unit_test(rotated_tokens_keep_their_text),
+        cmocka_unit_test(stale_rotations_are_refused),
+        cmocka_unit_test(changed_tokens_are_not_removed),
+        cmocka_unit_test(a_full_map_takes_replacements),
+        cmocka_unit_test(warnings_depend_on_the_lifetime),
     };
     return cmocka_run_group_tests_name("auth", tests, NULL, NULL);
 }

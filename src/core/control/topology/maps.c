@@ -464,6 +464,7 @@ static const char *change_right(const struct rf_map_command *command, struct rf_
 {
     const char *name = command->entry.name;
     rf_assert(name != NULL);
+    rf_map_remove_rights(next, command->entry.previous);
     if (command->before != rf_map_right_digest(next, name)) {
         return "somebody else has changed it at the same time; look at it, then try again";
     }

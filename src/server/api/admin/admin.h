@@ -80,6 +80,9 @@ void rf_api_decommission(struct rf_exchange *exchange);
  * @param members JSON fields for the response; the function takes ownership */
 void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command command, const char *name,
                    struct rf_slice text, uint16_t status, struct rf_buf *members);
+/* As rf_api_change for a GRANT, but replaces the token in the map only if its secret still has this hash. */
+void rf_api_replace_token(struct rf_exchange *exchange, const char *name, struct rf_slice text,
+                          const uint8_t sha256[32], struct rf_buf *members);
 /* Dry run of a table definition: responds with the error that a DEFINE would give, or else with "state": "checked". Nothing changes. */
 void rf_api_check_definition(struct rf_exchange *exchange, const char *name, struct rf_slice text);
 
@@ -98,9 +101,9 @@ void rf_api_table_check(struct rf_exchange *exchange);
 void rf_api_table_drop(struct rf_exchange *exchange);
 
 /* rights.c */
-/* These append the JSON fields "roles" and "tokens". */
+/* These append the JSON fields "roles" and "tokens" of the inventory. A rotated token has only the hash of its newest secret there. */
 void rf_api_put_roles(struct rf_buf *body, const struct rf_tokens *tokens);
-void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens, bool with_hashes);
+void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens);
 /* Appends the JSON field "key_groups" if the table has key groups. */
 void rf_api_put_key_groups(struct rf_buf *body, const struct rf_key_groups *groups);
 void rf_api_role_list(struct rf_exchange *exchange);
@@ -115,7 +118,11 @@ bool rf_api_token_exists(const struct rf_exchange *exchange);
 void rf_api_token_import(struct rf_exchange *exchange);
 void rf_api_token_import_inactive(struct rf_exchange *exchange);
 void rf_api_token_activate(struct rf_exchange *exchange);
+void rf_api_token_rotate(struct rf_exchange *exchange);
 void rf_api_token_revoke(struct rf_exchange *exchange);
+
+/* certificates.c */
+void rf_api_certificates(struct rf_exchange *exchange);
 
 /* snapshots.c */
 void rf_api_snapshot_create(struct rf_exchange *exchange);

@@ -73,13 +73,13 @@ static bool rules_out(const struct rf_exchange *exchange, bool exists)
                RF_PRECONDITION_HOLDS;
 }
 
+/* @param entry its reference is taken over; all zero if there was no memory for it */
 static void send_change(struct rf_exchange *exchange, enum rf_topology_command command,
-                        const char *name, struct rf_slice text, uint16_t status,
-                        struct rf_buf *members, bool dry_run)
+                        struct rf_map_entry entry, uint16_t status, struct rf_buf *members,
+                        bool dry_run)
 {
     struct change_ask         *ask = RF_NEW(struct change_ask);
     struct rf_topology_change *changes = RF_NEW_ARRAY(struct rf_topology_change, CHANGES);
-    struct rf_map_entry        entry = rf_map_entry_make(name, text, rf_slice(NULL, 0));
     if (ask == NULL || changes == NULL || entry.blob == NULL) {
         rf_mem_free(ask);
         rf_mem_free(changes);
@@ -110,12 +110,21 @@ static void send_change(struct rf_exchange *exchange, enum rf_topology_command c
 void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command command, const char *name,
                    struct rf_slice text, uint16_t status, struct rf_buf *members)
 {
-    send_change(exchange, command, name, text, status, members, false);
+    send_change(exchange, command, rf_map_entry_make(name, text, rf_slice(NULL, 0)), status,
+                members, false);
+}
+
+void rf_api_replace_token(struct rf_exchange *exchange, const char *name, struct rf_slice text,
+                          const uint8_t sha256[32], struct rf_buf *members)
+{
+    send_change(exchange, RF_TOPOLOGY_GRANT, rf_map_entry_make(name, text, rf_slice(sha256, 32)),
+                200, members, false);
 }
 
 void rf_api_check_definition(struct rf_exchange *exchange, const char *name, struct rf_slice text)
 {
     struct rf_buf members = {0};
     rf_json_text(&members, "name", name);
-    send_change(exchange, RF_TOPOLOGY_DEFINE, name, text, 200, &members, true);
+    send_change(exchange, RF_TOPOLOGY_DEFINE, rf_map_entry_make(name, text, rf_slice(NULL, 0)), 200,
+                &members, true);
 }

@@ -86,7 +86,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     put_owners(&body, host->shard);
     put_tables(&body, &server->catalog, rf_shard_view(host->shard));
     rf_api_put_roles(&body, &host->live.auth->tokens);
-    rf_api_put_tokens(&body, &host->live.auth->tokens, true);
+    rf_api_put_tokens(&body, &host->live.auth->tokens);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
 }

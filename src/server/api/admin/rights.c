@@ -7,9 +7,11 @@
 #include "base/hex.h"
 #include "base/name.h"
 #include "config/spelling.h"
+#include "config/token_expiry.h"
 #include "http/json.h"
 #include "io/clock.h"
 #include "io/crypto.h"
+#include "ring/features.h"
 #include "ring/map_rights.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
@@ -18,6 +20,8 @@
 #include "server/http/audit_lines.h"
 
 #define BODY_MAX 4096u
+#define GRACE_DEFAULT_S 86400
+#define GRACE_MAX_S (90 * 86400)
 #define INACTIVE_ROLE RF_RIGHT_INACTIVE RF_RIGHTS_ROLE
 #define INACTIVE_TOKEN RF_RIGHT_INACTIVE RF_RIGHTS_TOKEN
 
@@ -69,27 +73,55 @@ void rf_api_put_roles(struct rf_buf *body, const struct rf_tokens *tokens)
     rf_json_close(body, "]");
 }
 
-void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens, bool with_hashes)
+/* The members that all responses about a token have. */
+static void put_token(struct rf_buf *body, const struct rf_token *token)
+{
+    rf_json_text(body, "id", token->id);
+    rf_json_text(body, "role", token->role);
+    if (token->expires_ms != RF_TOKEN_LASTS) {
+        rf_rights_put_time(body, "expires", token->expires_ms);
+    }
+}
+
+void rf_api_put_tokens(struct rf_buf *body, const struct rf_tokens *tokens)
 {
     rf_json_open(body, "tokens", "[");
     for (uint32_t i = 0; i < tokens->n; i++) {
         const struct rf_token *token = &tokens->list[i];
-        char                   text[65];
+        char                   digits[65];
         rf_json_open(body, NULL, "{");
-        rf_json_text(body, "id", token->id);
-        rf_json_text(body, "role", token->role);
-        if (token->expires_ms != RF_TOKEN_LASTS) {
-            rf_spelling_write_instant((int64_t)token->expires_ms, text);
-            rf_json_text(body, "expires", text);
-        }
-        if (with_hashes) {
-            rf_hex_write(token->sha256, sizeof(token->sha256), text);
-            rf_json_text(body, "sha256", text);
-        }
+        put_token(body, token);
+        rf_hex_write(token->sha256, sizeof(token->sha256), digits);
+        rf_json_text(body, "sha256", digits);
         rf_json_text(body, "source", token->of_file ? "file" : "cluster");
         rf_json_close(body, "}");
     }
     rf_json_close(body, "]");
+}
+
+/* The time by which this node judges whether a token has expired. */
+static uint64_t get_time_ms(const struct rf_exchange *exchange)
+{
+    return rf_shard_expiry_time_ms(exchange->host->shard, rf_clock_now());
+}
+
+static void put_listed_token(struct rf_buf *body, const struct rf_auth *auth, uint32_t index,
+                             uint64_t now_ms)
+{
+    const struct rf_token *token = &auth->tokens.list[index];
+    rf_json_open(body, NULL, "{");
+    put_token(body, token);
+    rf_json_text(body, "source", token->of_file ? "file" : "cluster");
+    if (token->expires_ms <= now_ms || rf_token_needs_warning(auth, index, now_ms)) {
+        rf_json_text(body, "expiry", token->expires_ms <= now_ms ? "expired" : "soon");
+    }
+    if (token->created_ms != 0) {
+        rf_rights_put_time(body, "created", token->created_ms);
+    }
+    if (token->previous_expires_ms > now_ms) {
+        rf_rights_put_time(body, "previous_expires", token->previous_expires_ms);
+    }
+    rf_json_close(body, "}");
 }
 
 static void put_inactive(struct rf_buf *body, const struct rf_exchange *exchange, bool tokens)
@@ -116,9 +148,15 @@ void rf_api_role_list(struct rf_exchange *exchange)
 
 void rf_api_token_list(struct rf_exchange *exchange)
 {
-    struct rf_buf body = {0};
+    const struct rf_auth *auth = exchange->host->live.auth;
+    uint64_t              now_ms = get_time_ms(exchange);
+    struct rf_buf         body = {0};
     rf_json_open(&body, NULL, "{");
-    rf_api_put_tokens(&body, &exchange->host->live.auth->tokens, false);
+    rf_json_open(&body, "tokens", "[");
+    for (uint32_t i = 0; i < auth->tokens.n; i++) {
+        put_listed_token(&body, auth, i, now_ms);
+    }
+    rf_json_close(&body, "]");
     put_inactive(&body, exchange, true);
     rf_json_close(&body, "}");
     rf_exchange_json(exchange, 200, &body);
@@ -277,55 +315,54 @@ void rf_api_token_revoke(struct rf_exchange *exchange)
     change_named(exchange, means_inactive ? INACTIVE_TOKEN : RF_RIGHTS_TOKEN, "id", "");
 }
 
-/* The text of a token in the map. @param expires NULL: never */
-static void put_token(struct rf_buf *text, const char *id, const char *role, const uint8_t hash[32],
-                      const char *expires)
+/* Gives the token a new secret. The text for the map has its hash, and the response has the secret: nobody can read it again.
+ * False: there are no random bytes, or no memory. */
+static bool make_secret(struct rf_token *token, struct rf_buf *text, struct rf_buf *members)
 {
-    char digits[65];
-    rf_hex_write(hash, 32, digits);
-    rf_json_open(text, NULL, "{");
-    rf_json_text(text, "id", id);
-    rf_json_text(text, "role", role);
-    rf_json_text(text, "sha256", digits);
-    if (expires != NULL) {
-        rf_json_text(text, "expires", expires);
-    }
-    rf_json_close(text, "}");
-}
-
-/* Makes a token. The text for the map has its hash, the answer has the token: nobody can read it again. False: no random bytes. */
-static bool make_token(const char *id, const char *role, const char *expires, struct rf_buf *text,
-                       struct rf_buf *members)
-{
-    uint8_t hash[RF_SHA256];
-    char    token[RF_TOKEN_SIZE];
-    if (!rf_token_make(token, hash)) {
+    char secret[RF_TOKEN_SIZE];
+    if (!rf_token_make(secret, token->sha256)) {
         return false;
     }
-    rf_json_text(members, "id", id);
-    rf_json_text(members, "role", role);
-    rf_json_text(members, "token", token);
-    if (expires != NULL) {
-        rf_json_text(members, "expires", expires);
-    }
-    put_token(text, id, role, hash, expires);
-    OPENSSL_cleanse(token, sizeof(token));
+    put_token(members, token);
+    rf_json_text(members, "token", secret);
+    rf_rights_put_token(text, token);
+    OPENSSL_cleanse(secret, sizeof(secret));
     return !text->failed;
 }
 
-/* Writes a time in the one form that nodes of all releases read in the map. False: it is no time. */
-static bool write_utc(const char *time, char ret_utc[32])
+static struct rf_token name_token(const char *id, const char *role)
 {
-    int64_t ms = 0;
-    bool    good = rf_spelling_instant(rf_slice_str(time), &ms);
-    rf_spelling_write_instant(ms, ret_utc);
-    return good;
+    struct rf_token token = {.expires_ms = RF_TOKEN_LASTS};
+    snprintf(token.id, sizeof(token.id), "%s", id);
+    snprintf(token.role, sizeof(token.role), "%s", role);
+    return token;
 }
 
-static bool is_past(const char *time)
+/* Reads a time, rounded down to seconds as in the map. A time before 1970 becomes 0. False: it is no time. */
+static bool read_time(const char *time, uint64_t *ret_ms)
 {
     int64_t ms = 0;
-    return rf_spelling_instant(rf_slice_str(time), &ms) && ms <= (int64_t)rf_clock_now().wall_ms;
+    if (!rf_spelling_instant(rf_slice_str(time), &ms)) {
+        return false;
+    }
+    *ret_ms = ms < 0 ? 0 : (uint64_t)ms / 1000 * 1000;
+    return true;
+}
+
+/* Sets the expiry of a token that gets a new secret. False: the time is invalid, and the exchange is answered. */
+static bool take_expiry(struct rf_exchange *exchange, const char *expires, struct rf_token *token)
+{
+    token->created_ms = get_time_ms(exchange);
+    const char *why =
+        !read_time(expires, &token->expires_ms)
+            ? "expires must look like 2040-01-01T00:00:00Z or 2040-01-01T01:00:00+01:00"
+        : token->expires_ms <= token->created_ms
+            ? "expires is in the past, by this node's clock: the token would never work"
+            : NULL;
+    if (why != NULL) {
+        rf_exchange_problem(exchange, RF_INVALID_VALUE, why, NULL);
+    }
+    return why == NULL;
 }
 
 static void audit_token(struct rf_exchange *exchange, const char *id, const char *role)
@@ -334,15 +371,32 @@ static void audit_token(struct rf_exchange *exchange, const char *id, const char
     rf_audit_name(exchange, "made_role", role);
 }
 
+/* @param expires NULL: never */
+static void create_token(struct rf_exchange *exchange, struct rf_token token, const char *expires)
+{
+    struct rf_buf text = {0}, members = {0};
+    if (expires != NULL && !take_expiry(exchange, expires, &token)) {
+        return;
+    }
+    if ((atomic_load(&exchange->host->base.server->features) & RF_FEATURE_TOKEN_ROTATION) == 0) {
+        token.created_ms = 0;
+    }
+    if (make_secret(&token, &text, &members)) {
+        audit_token(exchange, token.id, token.role);
+        change(exchange, RF_RIGHTS_TOKEN, token.id, rf_buf_slice(&text), 201, &members);
+    } else {
+        rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
+    }
+    rf_buf_fini(&text);
+    rf_buf_fini(&members);
+}
+
 void rf_api_token_create(struct rf_exchange *exchange)
 {
-    struct rf_buf   text = {0}, members = {0};
-    struct rf_slice body = exchange->body;
-    json_t         *root = rf_api_body_parse(body, BODY_MAX);
-    const char     *id = json_string_value(json_object_get(root, "id"));
-    const char     *role = json_string_value(json_object_get(root, "role"));
-    const char     *expires = json_string_value(json_object_get(root, "expires"));
-    char            utc[32] = "";
+    json_t     *root = rf_api_body_parse(exchange->body, BODY_MAX);
+    const char *id = json_string_value(json_object_get(root, "id"));
+    const char *role = json_string_value(json_object_get(root, "role"));
+    const char *expires = json_string_value(json_object_get(root, "expires"));
     if (!json_is_object(root)) {
         rf_exchange_problem(exchange, RF_BAD_JSON, "the body is not a JSON object", NULL);
     } else if (!is_name(id) || !is_name(role) ||
@@ -351,23 +405,131 @@ void rf_api_token_create(struct rf_exchange *exchange)
                             "the body must have the token's id and role, and may have an expiry: "
                             "{\"id\":\"ci\",\"role\":\"app\",\"expires\":\"2040-01-01T00:00:00Z\"}",
                             NULL);
-    } else if (expires != NULL && !write_utc(expires, utc)) {
-        rf_exchange_problem(
-            exchange, RF_INVALID_VALUE,
-            "expires must look like 2040-01-01T00:00:00Z or 2040-01-01T01:00:00+01:00", NULL);
-    } else if (expires != NULL && is_past(utc)) {
-        rf_exchange_problem(
-            exchange, RF_INVALID_VALUE,
-            "expires is in the past, by this node's clock: the token would never work", NULL);
-    } else if (make_token(id, role, expires == NULL ? NULL : utc, &text, &members)) {
-        audit_token(exchange, id, role);
-        change(exchange, RF_RIGHTS_TOKEN, id, rf_buf_slice(&text), 201, &members);
+    } else {
+        create_token(exchange, name_token(id, role), expires);
+    }
+    json_decref(root);
+}
+
+/* The body of a request for a rotation. */
+struct rotation {
+    json_int_t  grace_s;
+    const char *expires; /* a time or "never"; NULL: the token keeps its expiry */
+    int         redo;    /* boolean: the newest secret is discarded, and the previous one stays */
+};
+
+/* The active token of the cluster with this id. NULL: there is none, and the exchange is answered. */
+static const struct rf_token *find_rotatable(struct rf_exchange *exchange, const char *id)
+{
+    const struct rf_tokens *tokens = &exchange->host->live.auth->tokens;
+    char                    why[320];
+    for (uint32_t i = 0; i < tokens->n; i++) {
+        if (!tokens->list[i].of_file && strcmp(tokens->list[i].id, id) == 0) {
+            return &tokens->list[i];
+        }
+    }
+    bool is_in_file = rf_api_token_exists(exchange), is_restored = is_inactive(exchange, true);
+    snprintf(why, sizeof(why),
+             is_in_file
+                 ? "the token '%s' is in the tokens file of this node: on every node, add an entry "
+                   "with the same id and a new hash, and later remove the old entry"
+             : is_restored ? "the token '%s' is inactive: activate it first, or create it again"
+                           : "the cluster has no token '%s'",
+             id);
+    rf_exchange_problem(exchange, is_in_file || is_restored ? RF_CONFLICT : RF_NOT_FOUND, why,
+                        NULL);
+    return NULL;
+}
+
+/* Sets the previous secret of the rotated `token`. No rotation extends the life of a secret beyond the expiry that it had as the newest
+ * one. Returns NULL, or why the rotation is refused. */
+static const char *keep_previous(const struct rf_token *before, struct rotation rotation,
+                                 uint64_t now_ms, struct rf_token *token)
+{
+    bool is_in_grace = before->previous_expires_ms > now_ms;
+    if (token->expires_ms <= now_ms) {
+        return "the token has expired, so its new secret needs a new expiry (--expires)";
+    }
+    if (rotation.redo) {
+        if (token->previous_expires_ms > token->expires_ms) {
+            token->previous_expires_ms = token->expires_ms;
+        }
+        return is_in_grace ? NULL
+                           : "the token is not in a grace period, so there is no rotation to redo";
+    }
+    /* A blind retry would otherwise retire the secret that the clients still use, in favour of one that nobody has received. */
+    if (is_in_grace && rotation.grace_s != 0) {
+        return "the grace period of the token's last rotation has not ended (see `ringfort token ls`). "
+               "If the secret from that rotation is lost, use --redo. To retire both secrets now, use --grace 0";
+    }
+    uint64_t end_ms = (now_ms + 999) / 1000 * 1000 + (uint64_t)rotation.grace_s * 1000;
+    end_ms = end_ms < before->expires_ms ? end_ms : before->expires_ms;
+    end_ms = end_ms < token->expires_ms ? end_ms : token->expires_ms;
+    /* Without a grace period the secret is dropped, because a node whose clock is behind would still accept it. */
+    token->previous_expires_ms = rotation.grace_s == 0 || end_ms <= now_ms ? 0 : end_ms;
+    memcpy(token->previous_sha256, before->sha256, sizeof(before->sha256));
+    return NULL;
+}
+
+static void rotate_token(struct rf_exchange *exchange, const struct rf_token *before,
+                         struct rotation rotation)
+{
+    struct rf_token token = *before;
+    struct rf_buf   text = {0}, members = {0};
+    char            name[RF_RIGHT_NAME_MAX + 1];
+    if (rotation.expires != NULL && strcmp(rotation.expires, "never") == 0) {
+        token.expires_ms = RF_TOKEN_LASTS;
+        token.created_ms = 0;
+    } else if (rotation.expires != NULL && !take_expiry(exchange, rotation.expires, &token)) {
+        return;
+    }
+    const char *why = keep_previous(before, rotation, get_time_ms(exchange), &token);
+    if (why != NULL) {
+        rf_exchange_problem(exchange, RF_CONFLICT, why, NULL);
+    } else if (make_secret(&token, &text, &members)) {
+        if (token.previous_expires_ms != 0) {
+            rf_rights_put_time(&members, "previous_expires", token.previous_expires_ms);
+        }
+        snprintf(name, sizeof(name), RF_RIGHTS_TOKEN "%s", token.id);
+        audit_token(exchange, token.id, token.role);
+        rf_api_replace_token(exchange, name, rf_buf_slice(&text), before->sha256, &members);
     } else {
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
     }
-    json_decref(root);
     rf_buf_fini(&text);
     rf_buf_fini(&members);
+}
+
+void rf_api_token_rotate(struct rf_exchange *exchange)
+{
+    char id[RF_NAME_MAX + 1];
+    if (!take_name(exchange, id)) {
+        return;
+    }
+    struct rotation rotation = {.grace_s = GRACE_DEFAULT_S};
+    json_t         *root =
+        exchange->body.size == 0 ? json_object() : rf_api_body_parse(exchange->body, BODY_MAX);
+    if (!json_is_object(root)) {
+        rf_exchange_problem(exchange, RF_BAD_JSON, "the body is not a JSON object", NULL);
+    } else if (json_unpack(root, "{s?I,s?s,s?b!}", "grace_seconds", &rotation.grace_s, "expires",
+                           &rotation.expires, "redo", &rotation.redo) != 0 ||
+               rotation.grace_s < 0 || rotation.grace_s > GRACE_MAX_S) {
+        rf_exchange_problem(
+            exchange, RF_INVALID_VALUE,
+            "the body may have grace_seconds (0 to 7776000, which is 90 days), expires and redo: "
+            "{\"grace_seconds\":3600,\"expires\":\"2040-01-01T00:00:00Z\"}",
+            NULL);
+    } else if (rotation.redo && json_object_get(root, "grace_seconds") != NULL) {
+        rf_exchange_problem(
+            exchange, RF_INVALID_VALUE,
+            "redo keeps the grace period of the last rotation, so it cannot set one", NULL);
+    } else {
+        const struct rf_token *before = find_rotatable(exchange, id);
+        if (before != NULL) {
+            rotate_token(exchange, before, rotation);
+        }
+    }
+    json_decref(root);
 }
 
 bool rf_api_token_exists(const struct rf_exchange *exchange)
@@ -392,12 +554,13 @@ static void keep_receipt(struct rf_exchange *exchange, const char *id, struct rf
 
 static void import_token(struct rf_exchange *exchange, bool is_active)
 {
-    char id[RF_NAME_MAX + 1], utc[32] = "";
+    char id[RF_NAME_MAX + 1];
     if (!take_name(exchange, id) || (is_active && refuse_during_restore(exchange))) {
         return;
     }
     struct rf_buf text = {0}, members = {0};
     uint8_t       hash[32];
+    uint64_t      expires_ms = RF_TOKEN_LASTS;
     json_t       *root = rf_api_body_parse(exchange->body, BODY_MAX);
     const char   *role = json_string_value(json_object_get(root, "role"));
     const char   *digits = json_string_value(json_object_get(root, "sha256"));
@@ -406,7 +569,7 @@ static void import_token(struct rf_exchange *exchange, bool is_active)
         rf_exchange_problem(exchange, RF_BAD_JSON, "the body is not a JSON object", NULL);
     } else if (!is_name(role) || digits == NULL || strlen(digits) != 2 * sizeof(hash) ||
                !rf_hex_read(digits, sizeof(hash), hash) ||
-               (expires != NULL && !write_utc(expires, utc)) ||
+               (expires != NULL && !read_time(expires, &expires_ms)) ||
                json_object_size(root) != 2 + (size_t)(expires != NULL)) {
         rf_exchange_problem(exchange, RF_INVALID_VALUE,
                             "the body must have a role and the token's sha256 as "
@@ -415,7 +578,10 @@ static void import_token(struct rf_exchange *exchange, bool is_active)
     } else if (is_active && rf_auth_find(exchange->host->live.auth, hash) != NULL) {
         rf_exchange_problem(exchange, RF_CONFLICT, "there is a token with this hash already", NULL);
     } else {
-        put_token(&text, id, role, hash, expires == NULL ? NULL : utc);
+        struct rf_token token = name_token(id, role);
+        token.expires_ms = expires_ms;
+        memcpy(token.sha256, hash, sizeof(hash));
+        rf_rights_put_token(&text, &token);
         rf_json_text(&members, "id", id);
         if (text.failed) {
             rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);

@@ -274,6 +274,7 @@ void rf_apply_rights(struct rf_control_host *host)
     struct rf_catalog   *catalog = &host->base.server->catalog;
     const struct rf_map *map = rf_control_map(host->control);
     uint64_t             digest = rf_map_rights_digest(map, 0);
+    catalog->rights.confirmed_ms = rf_control_confirmed_time_ms(host->control);
     if (digest != catalog->rights.digest && rf_restored_rights_follow(host, map) &&
         send_to_shards(host)) {
         catalog->rights.digest = digest;

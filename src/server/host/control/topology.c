@@ -6,12 +6,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "ring/features.h"
 #include "ring/map_regions.h"
 #include "ring/map_rights.h"
 #include "ring/map_tables.h"
 #include "ring/map_voters.h"
 #include "server/host/control_host.h"
 #include "server/host/control/region_change.h"
+#include "server/host/control/releases.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/rights.h"
 
@@ -304,6 +306,33 @@ static bool meets_precondition(const struct rf_map *map, struct rf_topology_ask 
     return true;
 }
 
+/* Checks a change of a role or token against the map without the expired tokens that it removes, and completes the command with both. */
+static enum rf_rc take_grant(struct rf_control_host *host, struct rf_topology_ask *ask,
+                             const struct rf_map_entry *right, struct rf_map_command *command)
+{
+    struct rf_buf expired = {0};
+    struct rf_map next = {0};
+    enum rf_rc    rc = RF_NO_MEMORY;
+    bool          rotates = right->previous.size != 0 && right->definition.size != 0;
+    if (rotates && rf_releases_lack(host, RF_FEATURE_TOKEN_ROTATION, ask->why)) {
+        return RF_CONFLICT;
+    }
+    rf_expired_tokens_select(host, right, &expired);
+    if (!expired.failed && rf_ok(rf_map_copy(rf_control_map(host->control), &next))) {
+        rf_map_remove_rights(&next, rf_buf_slice(&expired));
+        rc = rf_rights_check(&next, &host->base.server->catalog.rights.file, right, ask->why);
+        command->before = rf_map_right_digest(&next, right->name);
+        rf_map_fini(&next);
+    }
+    if (rc == RF_OK) {
+        command->entry = rf_map_entry_make(right->name, right->definition, rf_buf_slice(&expired));
+        ask->n_expired = (uint32_t)(expired.size / sizeof(uint64_t));
+        rc = command->entry.blob == NULL ? RF_NO_MEMORY : RF_OK;
+    }
+    rf_buf_fini(&expired);
+    return rc;
+}
+
 /* Checks the definition of a table, a role or a token, and completes the command with it. False: the ask is refused, or waits for the
  * members' answers. */
 static bool take_definition(struct rf_control_host *host, struct rf_topology_ask *ask,
@@ -330,9 +359,7 @@ static bool take_definition(struct rf_control_host *host, struct rf_topology_ask
         command->places = change->places;
         command->next_places = change->next_places;
     } else if (change->command == RF_TOPOLOGY_GRANT) {
-        ask->rc =
-            rf_rights_check(map, &host->base.server->catalog.rights.file, &change->entry, ask->why);
-        command->before = rf_map_right_digest(map, change->entry.name);
+        ask->rc = take_grant(host, ask, &change->entry, command);
     } else if (change->command == RF_TOPOLOGY_GIVE_UP) {
         ask->rc = rf_region_check_removal(host, change->node, ask->why);
         command->node = rf_region_id(rf_slice_str(change->node));
@@ -575,6 +602,9 @@ void rf_topology_done(struct rf_control_host *host, uint64_t ticket, const char 
             const char                      *node =
                 change->command == RF_TOPOLOGY_RECOVER || is_one_plan(ask) ? "" : change->node;
             ask->ticket = 0;
+            if (why == NULL && change->command == RF_TOPOLOGY_GRANT && ask->n_expired != 0) {
+                rf_log(RF_LOG_INFO, "expired_tokens_removed", "count=%u", ask->n_expired);
+            }
             if (why != NULL && has_met_file(host, ask, change)) {
                 ask->n_given--;
                 ask->moves = false;

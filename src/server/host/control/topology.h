@@ -16,7 +16,8 @@ struct rf_topology_change {
     enum rf_topology_command command;
     char node[RF_NAME_MAX + 1]; /* JOIN, LEAVE, REPLACE; GIVE_UP: a region; RECOVER: see below */
     char instead_of[RF_NAME_MAX + 1]; /* REPLACE */
-    struct rf_map_entry entry; /* DEFINE, DROP, GRANT, RESHAPE; the sender owns its reference */
+    /* DEFINE, DROP, RESHAPE, and GRANT as for rf_rights_check. The sender owns its reference. */
+    struct rf_map_entry entry;
     uint64_t            before, places, next_places; /* RESHAPE, as in struct rf_map_command */
 };
 
@@ -46,6 +47,7 @@ struct rf_topology_ask {
     uint64_t                ticket;  /* of the command under way; 0: none */
     uint64_t                checked; /* rf_map_table_digest for which its definition was checked */
     uint64_t                until_us;
+    uint32_t                n_expired; /* tokens that its GRANT removes besides */
     struct rf_topology_ask *next;
 };
 

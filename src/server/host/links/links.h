@@ -16,6 +16,9 @@ void rf_links_greet(struct rf_shard_host *host);
 void rf_link_seen(struct rf_shard_host *host, uint64_t node);
 /* Writes this node's hello message to the connection. @param node the node id to announce */
 void rf_link_put_hello(struct rf_conn *conn, const struct rf_node_config *config, uint64_t node);
+/* Calls `visit` with the TLS connection of each link that is up. */
+void rf_links_visit(const struct rf_shard_host *host, void (*visit)(void *user, const SSL *ssl),
+                    void                       *user);
 void rf_links_close(struct rf_shard_host *host);
 void rf_links_fini(struct rf_shard_host *host);
 void rf_link_send(struct rf_shard_host *host, uint64_t node, const struct rf_bundle *bundle);

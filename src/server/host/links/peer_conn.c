@@ -182,6 +182,17 @@ void rf_links_sweep(struct rf_shard_host *host)
     }
 }
 
+void rf_links_visit(const struct rf_shard_host *host, void (*visit)(void *user, const SSL *ssl),
+                    void                       *user)
+{
+    for (uint32_t i = 0; i < host->peers.n_links; i++) {
+        const struct rf_link *link = host->peers.links[i];
+        if (link != NULL && link->state == LINK_UP && !link->refused) {
+            visit(user, rf_conn_ssl(link->conn));
+        }
+    }
+}
+
 static void accept_link(struct rf_shard_host *host, int fd)
 {
     struct rf_link *link = may_accept(host) ? rf_link_new(host) : NULL;
