@@ -121,4 +121,6 @@ def install(client, folder, **environment):
 
 
 def options(cluster, **more):
-    return {"urls": [node.url for node in cluster.nodes], "token": cluster.token, "ca": str(cluster.dir / "ca.crt"), **more}
+    """With `token=None` there is no token, so that a client takes its credential from the environment."""
+    given = {"urls": [node.url for node in cluster.nodes], "token": cluster.token, "ca": str(cluster.dir / "ca.crt"), **more}
+    return {name: value for name, value in given.items() if (name, value) != ("token", None)}

@@ -47,11 +47,24 @@ bool rf_key_save(struct rf_path path, const EVP_PKEY *key)
                     RF_MODE_SECRET);
 }
 
-bool rf_crl_save(struct rf_path path, const X509_CRL *list)
+bool rf_certificates_save(struct rf_path path, const STACK_OF(X509) * certificates)
 {
     BIO *pem = BIO_new(BIO_s_mem());
-    return save_pem(path, pem, pem != NULL && PEM_write_bio_X509_CRL(pem, list) == 1,
-                    RF_MODE_PUBLIC);
+    bool written = pem != NULL;
+    for (int i = 0; written && i < sk_X509_num(certificates); i++) {
+        written = PEM_write_bio_X509(pem, sk_X509_value(certificates, i)) == 1;
+    }
+    return save_pem(path, pem, written, RF_MODE_PUBLIC);
+}
+
+bool rf_crls_save(struct rf_path path, const STACK_OF(X509_CRL) * lists)
+{
+    BIO *pem = BIO_new(BIO_s_mem());
+    bool written = pem != NULL;
+    for (int i = 0; written && i < sk_X509_CRL_num(lists); i++) {
+        written = PEM_write_bio_X509_CRL(pem, sk_X509_CRL_value(lists, i)) == 1;
+    }
+    return save_pem(path, pem, written, RF_MODE_PUBLIC);
 }
 
 static FILE *open_pem(const char *path, enum rf_file_content content)
@@ -81,16 +94,8 @@ X509 *rf_certificate_load(const char *path)
                : close_pem(file, path, PEM_read_X509(file, NULL, NULL, NULL), "certificate");
 }
 
-X509_CRL *rf_crl_load(const char *path)
-{
-    FILE *file = open_pem(path, RF_FILE_PUBLIC);
-    return file == NULL ? NULL
-                        : close_pem(file, path, PEM_read_X509_CRL(file, NULL, NULL, NULL),
-                                    "revocation list");
-}
-
-/* Loads a private key, or returns NULL. The empty passphrase keeps OpenSSL from prompting for one. */
-static EVP_PKEY *load_key(const char *path)
+/* The empty passphrase keeps OpenSSL from prompting for one. */
+EVP_PKEY *rf_key_load(const char *path)
 {
     FILE *file = open_pem(path, RF_FILE_SECRET);
     return file == NULL ? NULL
@@ -124,7 +129,7 @@ static X509 *new_certificate(EVP_PKEY *key, const char *common_name)
 }
 
 /* Sets the certificate's serial number and validity period, and signs it.
- * @param issuer NULL for a self-signed certificate */
+ * @param issuer NULL for a self-signed certificate; @param days 0 keeps its expiry */
 static bool sign(X509 *certificate, const X509 *issuer, EVP_PKEY *issuer_key, long days)
 {
     BIGNUM *serial = BN_new();
@@ -134,7 +139,8 @@ static bool sign(X509 *certificate, const X509 *issuer, EVP_PKEY *issuer_key, lo
         X509_set_issuer_name(certificate,
                              X509_get_subject_name(issuer == NULL ? certificate : issuer)) == 1 &&
         X509_gmtime_adj(X509_getm_notBefore(certificate), -CLOCK_SLACK_S) != NULL &&
-        X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL;
+        (days == 0 ||
+         X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL);
     BN_free(serial);
     if (made && issuer != NULL &&
         ASN1_TIME_compare(X509_get0_notAfter(certificate), X509_get0_notAfter(issuer)) > 0) {
@@ -143,7 +149,7 @@ static bool sign(X509 *certificate, const X509 *issuer, EVP_PKEY *issuer_key, lo
     return made && X509_sign(certificate, issuer_key, EVP_sha256()) != 0;
 }
 
-bool rf_authority_create(struct rf_authority *authority, const char *dir, const char *common_name)
+bool rf_authority_make(struct rf_authority *authority, const char *common_name)
 {
     authority->key = EVP_EC_gen("P-256");
     X509 *ca = authority->certificate = new_certificate(authority->key, common_name);
@@ -152,8 +158,14 @@ bool rf_authority_create(struct rf_authority *authority, const char *dir, const 
                  add_extension(ca, ca, NID_key_usage, "critical,keyCertSign,cRLSign") &&
                  add_extension(ca, ca, NID_subject_key_identifier, "hash") &&
                  sign(ca, NULL, authority->key, RF_AUTHORITY_DAYS);
-    return report(made, "the CA") && rf_key_save(rf_path("%s/ca.key", dir), authority->key) &&
-           rf_certificate_save(rf_path("%s/ca.crt", dir), ca);
+    return report(made, "the CA");
+}
+
+bool rf_authority_create(struct rf_authority *authority, const char *dir, const char *common_name)
+{
+    return rf_authority_make(authority, common_name) &&
+           rf_key_save(rf_path("%s/ca.key", dir), authority->key) &&
+           rf_certificate_save(rf_path("%s/ca.crt", dir), authority->certificate);
 }
 
 bool rf_authority_load(struct rf_authority *authority, const char *dir)
@@ -161,7 +173,7 @@ bool rf_authority_load(struct rf_authority *authority, const char *dir)
     struct rf_path certificate = rf_path("%s/ca.crt", dir);
     struct rf_path key = rf_path("%s/ca.key", dir);
     authority->certificate = rf_certificate_load(certificate.text);
-    authority->key = authority->certificate == NULL ? NULL : load_key(key.text);
+    authority->key = authority->certificate == NULL ? NULL : rf_key_load(key.text);
     if (authority->key != NULL &&
         X509_check_private_key(authority->certificate, authority->key) != 1) {
         rf_notice("%s is not the key of %s", key.text, certificate.text);
@@ -238,6 +250,21 @@ X509 *rf_authority_issue(const struct rf_authority *authority, const struct rf_s
     return leaf;
 }
 
+bool rf_authority_has_signed(const struct rf_authority *authority, X509 *certificate)
+{
+    bool has_signed = X509_verify(certificate, X509_get0_pubkey(authority->certificate)) == 1;
+    ERR_clear_error();
+    return has_signed;
+}
+
+/* Names the CA's key in a certificate that an earlier CA may have issued. */
+static bool set_issuer_key(X509 *certificate, X509 *ca)
+{
+    X509_EXTENSION_free(X509_delete_ext(
+        certificate, X509_get_ext_by_NID(certificate, NID_authority_key_identifier, -1)));
+    return add_extension(certificate, ca, NID_authority_key_identifier, "keyid");
+}
+
 X509 *rf_authority_renew(const struct rf_authority *authority, const X509 *former, long days)
 {
     const X509 *issuer = former == authority->certificate ? NULL : authority->certificate;
@@ -245,7 +272,9 @@ X509 *rf_authority_renew(const struct rf_authority *authority, const X509 *forme
         return NULL;
     }
     X509 *renewed = X509_dup(former);
-    if (!report(renewed != NULL && sign(renewed, issuer, authority->key, days),
+    if (!report(renewed != NULL &&
+                    (issuer == NULL || set_issuer_key(renewed, authority->certificate)) &&
+                    sign(renewed, issuer, authority->key, days),
                 "the certificate")) {
         X509_free(renewed);
         return NULL;

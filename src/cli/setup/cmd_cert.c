@@ -52,7 +52,7 @@ static json_t *describe(const char *name, const char *kind, const X509 *certific
                         struct rf_path file)
 {
     char end[32];
-    bool expired = X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0;
+    bool expired = rf_certificate_has_expired(certificate);
     rf_certificate_end(certificate, end);
     return json_pack("{ss,ss,ss,ss,so?}", "name", name, "kind", kind, "expires", end, "state",
                      revoked   ? "revoked"
@@ -264,18 +264,6 @@ static int make_client(const struct rf_cli *cli, struct rf_site *site, json_t *c
 
 /* ---- Renewal ------------------------------------------------------------------------------ */
 
-/* Signs the revocation list anew, with these certificates added, and writes it wherever it is needed. */
-static bool replace_list(struct rf_site *site, X509 *const *revoked, size_t n)
-{
-    X509_CRL *list = rf_authority_revoke(&site->authority, site->issued.crl, revoked, n);
-    if (list == NULL) {
-        return false;
-    }
-    X509_CRL_free(site->issued.crl);
-    site->issued.crl = list;
-    return rf_site_publish(site);
-}
-
 /* Renews the CA's certificate. Its key and name stay the same, so everything that it has signed stays valid. */
 static bool renew_authority(struct rf_site *site)
 {
@@ -293,7 +281,7 @@ static bool renew_authority(struct rf_site *site)
     }
     X509_free(site->authority.certificate);
     site->authority.certificate = renewed;
-    return replace_list(site, NULL, 0);
+    return rf_site_update_trust(site, NULL, 0);
 }
 
 static bool is_named(const struct rf_cli *cli, const char *name)
@@ -348,9 +336,7 @@ static int renew(const struct rf_cli *cli, struct rf_site *site, json_t *changed
         if (!is_renewed(cli, one)) {
             continue;
         }
-        X509 *renewed = rf_authority_renew(&site->authority, one->certificate, days_of());
-        if (renewed == NULL || !rf_issued_add(&site->issued, renewed) ||
-            !rf_site_save_certificate(site, &site->issued.list[site->issued.n - 1])) {
+        if (!rf_site_renew(site, one, days_of())) {
             return RF_EXIT_FAILED;
         }
         add_issued(changed, site, &site->issued.list[site->issued.n - 1]);
@@ -391,10 +377,10 @@ static int revoke_meant(const struct rf_cli *cli, struct rf_site *site, const X5
             add_issued(changed, site, one);
         }
     }
-    int code = revoked == NULL                  ? RF_EXIT_FAILED
-               : !known                         ? refuse_name(site, cli->words[0])
-               : replace_list(site, revoked, n) ? RF_EXIT_OK
-                                                : RF_EXIT_FAILED;
+    int code = revoked == NULL                          ? RF_EXIT_FAILED
+               : !known                                 ? refuse_name(site, cli->words[0])
+               : rf_site_update_trust(site, revoked, n) ? RF_EXIT_OK
+                                                        : RF_EXIT_FAILED;
     free(revoked);
     return code;
 }
@@ -409,6 +395,10 @@ static int revoke_certificates(const struct rf_cli *cli, struct rf_site *site, j
     X509       *given = is_file ? rf_certificate_load(word) : NULL;
     int code = is_file && given == NULL ? RF_EXIT_FAILED : revoke_meant(cli, site, given, changed);
     X509_free(given);
+    if (code == RF_EXIT_OK && site->other.certificate != NULL && site->other.key == NULL) {
+        rf_notice(
+            "warning: without ca.key, certificates from the old CA stay valid until `ringfort cert rotate-ca finish`");
+    }
     if (code == RF_EXIT_OK && !cli->json) {
         print_table(changed);
         printf(
@@ -421,6 +411,11 @@ static int revoke_certificates(const struct rf_cli *cli, struct rf_site *site, j
 static int list(const struct rf_cli *cli, struct rf_site *site, json_t *all)
 {
     add_authority(all, site);
+    if (site->other.certificate != NULL) {
+        json_array_append_new(all, describe(site->stage == RF_CA_PENDING ? "ca (new)" : "ca (old)",
+                                            "authority", site->other.certificate, false,
+                                            rf_path("%s/ca.crt", site->dir)));
+    }
     for (size_t i = 0; i < site->issued.n; i++) {
         if (site->issued.list[i].newest) {
             add_issued(all, site, &site->issued.list[i]);
@@ -428,6 +423,11 @@ static int list(const struct rf_cli *cli, struct rf_site *site, json_t *all)
     }
     if (!cli->json) {
         print_table(all);
+    }
+    if (!cli->json && site->stage != RF_CA_SINGLE) {
+        printf(
+            "\nA CA rotation is in progress. Its next command is `ringfort cert rotate-ca %s`.\n",
+            site->stage == RF_CA_PENDING ? "issue" : "finish");
     }
     return RF_EXIT_OK;
 }

@@ -31,7 +31,6 @@ static void read_role(const X509 *certificate, char role[64])
 static bool append(struct rf_issued *issued, X509 *certificate)
 {
     struct rf_issued_certificate *list = realloc(issued->list, (issued->n + 1) * sizeof(*list));
-    X509_REVOKED                 *entry = NULL;
     if (list == NULL) {
         rf_notice("there is not enough memory");
         X509_free(certificate);
@@ -39,8 +38,6 @@ static bool append(struct rf_issued *issued, X509 *certificate)
     }
     struct rf_issued_certificate *last = &list[issued->n];
     *last = (struct rf_issued_certificate){.certificate = certificate, .newest = true};
-    last->revoked =
-        X509_CRL_get0_by_serial(issued->crl, &entry, X509_get0_serialNumber(certificate)) == 1;
     X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, last->name,
                               sizeof(last->name));
     read_role(certificate, last->role);
@@ -72,13 +69,16 @@ static bool is_complete(const struct rf_issued *issued)
     return dir != NULL && n == issued->n;
 }
 
-bool rf_issued_load(struct rf_issued *issued, const char *dir)
+bool rf_issued_load(struct rf_issued *issued, const char *dir, const struct rf_trust *trust)
 {
-    *issued = (struct rf_issued){.dir = dir, .crl = rf_crl_load(rf_path("%s/crl.pem", dir).text)};
-    bool good = issued->crl != NULL;
+    *issued = (struct rf_issued){.dir = dir};
+    bool good = true;
     while (good && access(path_of(issued, issued->n).text, F_OK) == 0) {
         X509 *certificate = rf_certificate_load(path_of(issued, issued->n).text);
         good = certificate != NULL && append(issued, certificate);
+        if (good) {
+            issued->list[issued->n - 1].revoked = rf_trust_revokes(trust, certificate);
+        }
     }
     return good && is_complete(issued);
 }
@@ -89,7 +89,6 @@ void rf_issued_fini(struct rf_issued *issued)
         X509_free(issued->list[i].certificate);
     }
     free(issued->list);
-    X509_CRL_free(issued->crl);
     *issued = (struct rf_issued){0};
 }
 
@@ -108,6 +107,11 @@ const struct rf_issued_certificate *rf_issued_newest(const struct rf_issued *iss
         }
     }
     return NULL;
+}
+
+bool rf_certificate_has_expired(const X509 *certificate)
+{
+    return X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0;
 }
 
 void rf_certificate_end(const X509 *certificate, char ret_text[32])

@@ -1,9 +1,9 @@
-/* The record of the certificates that a cluster's CA has issued, and its revocation list.
+/* The record of the certificates that a cluster's CA has issued.
  * All functions print the reason for a failure. Blocks: yes. */
 #ifndef RF_CLI_SETUP_ISSUED_H
 #define RF_CLI_SETUP_ISSUED_H
 
-#include "cli/setup/authority.h"
+#include "cli/setup/trust.h"
 
 struct rf_issued_certificate {
     X509 *certificate;
@@ -17,11 +17,11 @@ struct rf_issued {
     const char                   *dir;
     struct rf_issued_certificate *list; /* oldest first */
     size_t                        n;
-    X509_CRL                     *crl;
 };
 
-/* Reads issued/ and crl.pem of the directory, which it borrows. Call rf_issued_fini whatever the result. */
-RF_CHECKED bool rf_issued_load(struct rf_issued *issued, const char *dir);
+/* Reads issued/ of the directory, which it borrows. `trust` tells which are revoked. Call rf_issued_fini whatever the result. */
+RF_CHECKED bool rf_issued_load(struct rf_issued *issued, const char *dir,
+                               const struct rf_trust *trust);
 void            rf_issued_fini(struct rf_issued *issued);
 /* Records a new certificate, and takes ownership of it even on failure. This invalidates pointers into the list. */
 RF_CHECKED bool rf_issued_add(struct rf_issued *issued, X509 *certificate);
@@ -29,6 +29,7 @@ RF_CHECKED bool rf_issued_add(struct rf_issued *issued, X509 *certificate);
 const struct rf_issued_certificate *rf_issued_newest(const struct rf_issued *issued,
                                                      const char             *name);
 
+bool rf_certificate_has_expired(const X509 *certificate);
 /* Writes the expiry time of a certificate in RFC 3339 format. */
 void rf_certificate_end(const X509 *certificate, char ret_text[32]);
 /* Appends the DNS names and IP addresses of a certificate, separated by commas. */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "cli/setup/trust.h"
 #include "cli/term/output.h"
 
 #define AT(field) (uint32_t)offsetof(struct rf_profile, field)
@@ -210,26 +211,6 @@ static bool fill_from_environment(struct rf_cli *cli)
            (has_option || add_all_nodes(cli));
 }
 
-/* Compares two files by content, because every node's directory has its own copy of the CA certificate. */
-static bool has_same_content(const char *a, const char *b)
-{
-    char  why[RF_FILE_WHY];
-    FILE *one = rf_file_open(a, RF_FILE_PUBLIC, why);
-    FILE *other = rf_file_open(b, RF_FILE_PUBLIC, why);
-    bool  same = one != NULL && other != NULL;
-    for (int c = 0; same && c != EOF;) {
-        c = getc(one);
-        same = c == getc(other);
-    }
-    if (one != NULL) {
-        fclose(one);
-    }
-    if (other != NULL) {
-        fclose(other);
-    }
-    return same;
-}
-
 static bool lists_url(const struct rf_profile *profile, const char *url)
 {
     size_t size = size_without_slash(url);
@@ -243,12 +224,13 @@ static bool lists_url(const struct rf_profile *profile, const char *url)
     return false;
 }
 
-/* True if the command addresses a different cluster than the profile, which is detected by comparing the CAs. A profile without its
+/* True if the command addresses a different cluster than the profile, which is detected by comparing the CAs. Every node's
+ * directory has its own copy of them, and during a CA rotation a copy may have only one of the profile's. A profile without its
  * own CA is compared by its URLs instead, because the system's CAs do not identify a cluster. */
 static bool is_for_other_cluster(const struct rf_cli *cli, const struct rf_profile *profile)
 {
     if (cli->ca != NULL) {
-        return !has_same_content(cli->ca, profile->ca);
+        return !rf_trust_is_subset(cli->ca, profile->ca);
     }
     uint32_t n_urls = cli->n_urls + cli->n_spare_urls;
     for (uint32_t i = 0; profile->ca[0] == 0 && profile->urls[0] != 0 && i < n_urls; i++) {

@@ -160,9 +160,9 @@ static char *split_port(char *address, long *ret_port)
 bool rf_site_node_parse(const char *word, struct rf_site_node *ret_node)
 {
     /* A node's directory cannot have the name of another entry in the cluster's directory. */
-    static const char *const taken[] = {"ca",     "ca.crt",      "ca.key",        "crl.pem",
-                                        "token",  "tokens.yaml", "cluster.yaml",  "profile.yaml",
-                                        "issued", "clients",     "profile-*.yaml"};
+    static const char *const taken[] = {"ca",     "ca.crt",      "ca.key",         "crl.pem",
+                                        "token",  "tokens.yaml", "cluster.yaml",   "profile.yaml",
+                                        "issued", "clients",     "profile-*.yaml", "ca-*.key"};
     struct rf_site_node      node = {0};
     char                     name[512];
     snprintf(name, sizeof(name), "%s", word);
@@ -318,9 +318,8 @@ bool rf_site_create(struct rf_site *site, const char *dir, const struct rf_site_
         !rf_authority_create(&site->authority, dir, common_name)) {
         return false;
     }
-    site->issued.crl = rf_authority_revoke(&site->authority, NULL, NULL, 0);
-    return site->issued.crl != NULL && rf_site_publish(site) &&
-           rf_save_directory(rf_path("%s/issued", dir)) &&
+    return rf_trust_update(&site->trust, &site->authority, NULL, NULL, 0) &&
+           rf_site_publish(site) && rf_save_directory(rf_path("%s/issued", dir)) &&
            rf_site_save_token(dir, "operator", "\n") && save_settings(site);
 }
 
@@ -350,17 +349,117 @@ static bool load_settings(struct rf_site *site)
     return good && (site->settings.san[0] == 0 || rf_site_check_hosts(site->settings.san));
 }
 
-bool rf_site_open(struct rf_site *site, const char *dir)
+static bool has_file(const struct rf_site *site, const char *name)
+{
+    return access(rf_path("%s/%s", site->dir, name).text, F_OK) == 0 || errno != ENOENT;
+}
+
+static X509 *take_certificate(X509 *certificate)
+{
+    return certificate != NULL && X509_up_ref(certificate) == 1 ? certificate : NULL;
+}
+
+/* Loads the first CA of ca.crt, with ca.key unless that is lost. */
+static bool load_first_ca(const struct rf_site *site, struct rf_authority *ret_ca)
+{
+    if (has_file(site, "ca.key")) {
+        return rf_authority_load(ret_ca, site->dir);
+    }
+    ret_ca->certificate = take_certificate(sk_X509_value(site->trust.cas, 0));
+    return ret_ca->certificate != NULL;
+}
+
+/* Loads the new CA of a rotation. It gets no certificate if ca.crt has none for its key. */
+static bool load_new_ca(const struct rf_site *site, const char *key_file,
+                        struct rf_authority *ret_ca)
+{
+    ret_ca->key = rf_key_load(rf_path("%s/%s", site->dir, key_file).text);
+    if (ret_ca->key != NULL) {
+        ret_ca->certificate = take_certificate(rf_trust_find_ca(&site->trust, ret_ca->key));
+    }
+    return ret_ca->key != NULL;
+}
+
+static bool load_cas(struct rf_site *site)
+{
+    if (has_file(site, RF_SITE_ISSUING_KEY)) {
+        site->stage = RF_CA_ISSUING;
+        if (!load_new_ca(site, RF_SITE_ISSUING_KEY, &site->authority)) {
+            return false;
+        }
+        if (site->authority.certificate == NULL) {
+            rf_notice("%s/ca.crt lacks the CA of " RF_SITE_ISSUING_KEY "; copy it back from a node",
+                      site->dir);
+            return false;
+        }
+        return site->authority.certificate == sk_X509_value(site->trust.cas, 0) ||
+               load_first_ca(site, &site->other);
+    }
+    if (has_file(site, RF_SITE_PENDING_KEY) &&
+        !load_new_ca(site, RF_SITE_PENDING_KEY, &site->other)) {
+        return false;
+    }
+    if (site->other.certificate != NULL) {
+        site->stage = RF_CA_PENDING;
+    } else {
+        rf_authority_fini(
+            &site->other); /* the first step was interrupted before it had published the key */
+    }
+    return load_first_ca(site, &site->authority);
+}
+
+/* A list that is signed anew without its predecessor would undo revocations. */
+static bool check_crl(const struct rf_site *site, const struct rf_authority *ca)
+{
+    bool good = ca->certificate == NULL || rf_trust_find_crl(&site->trust, ca->certificate) != NULL;
+    if (!good) {
+        rf_notice(
+            "%s/crl.pem has no revocation list in PEM form from the CA in ca.crt; copy it back from a node",
+            site->dir);
+    }
+    return good;
+}
+
+bool rf_site_open_for_rotation(struct rf_site *site, const char *dir)
 {
     *site = (struct rf_site){.dir = dir, .lock_fd = -1};
-    return lock(site) && load_settings(site) && rf_authority_load(&site->authority, dir) &&
-           rf_issued_load(&site->issued, dir);
+    return lock(site) && load_settings(site) && rf_trust_load(&site->trust, dir) &&
+           load_cas(site) && check_crl(site, &site->authority) &&
+           (site->stage != RF_CA_ISSUING || check_crl(site, &site->other)) &&
+           rf_issued_load(&site->issued, dir, &site->trust);
+}
+
+bool rf_site_open(struct rf_site *site, const char *dir)
+{
+    bool good = rf_site_open_for_rotation(site, dir);
+    if (good && site->authority.key == NULL) {
+        rf_notice(
+            "cannot read %s/ca.key: %s. If the key is lost, `ringfort cert rotate-ca` replaces the CA",
+            dir, strerror(ENOENT));
+        return false;
+    }
+    return good;
+}
+
+bool rf_site_update_trust(struct rf_site *site, X509 *const *revoked, size_t n)
+{
+    struct rf_trust *trust = &site->trust;
+    if (site->authority.key != NULL &&
+        !rf_trust_update(trust, &site->authority,
+                         rf_trust_find_crl(trust, site->authority.certificate), revoked, n)) {
+        return false;
+    }
+    X509_CRL *entries = rf_trust_find_crl(trust, site->authority.certificate);
+    return (site->other.key == NULL || rf_trust_update(trust, &site->other, entries, NULL, 0)) &&
+           rf_site_publish(site);
 }
 
 void rf_site_close(struct rf_site *site)
 {
     rf_issued_fini(&site->issued);
     rf_authority_fini(&site->authority);
+    rf_authority_fini(&site->other);
+    rf_trust_fini(&site->trust);
     if (site->lock_fd >= 0) {
         close(site->lock_fd);
     }
@@ -400,10 +499,11 @@ bool rf_site_issue(struct rf_site *site, const struct rf_subject *subject, long 
     return made;
 }
 
-static bool publish_in(const struct rf_site *site, const char *dir)
+bool rf_site_renew(struct rf_site *site, const struct rf_issued_certificate *one, long days)
 {
-    return rf_certificate_save(rf_path("%s/ca.crt", dir), site->authority.certificate) &&
-           rf_crl_save(rf_path("%s/crl.pem", dir), site->issued.crl);
+    X509 *renewed = rf_authority_renew(&site->authority, one->certificate, days);
+    return renewed != NULL && rf_issued_add(&site->issued, renewed) &&
+           rf_site_save_certificate(site, &site->issued.list[site->issued.n - 1]);
 }
 
 bool rf_site_check_writable(const struct rf_site *site, const char *name)
@@ -425,12 +525,12 @@ bool rf_site_check_writable(const struct rf_site *site, const char *name)
 
 bool rf_site_publish(const struct rf_site *site)
 {
-    bool saved = publish_in(site, site->dir);
+    bool saved = rf_trust_save(&site->trust, site->dir);
     for (size_t i = 0; saved && i < site->issued.n; i++) {
         const struct rf_issued_certificate *one = &site->issued.list[i];
         struct rf_path                      folder = folder_of(site, one);
         if (one->newest && one->role[0] == 0 && access(folder.text, F_OK) == 0) {
-            saved = publish_in(site, folder.text);
+            saved = rf_trust_save(&site->trust, folder.text);
         }
     }
     return saved;
@@ -537,7 +637,7 @@ bool rf_site_add_node(struct rf_site *site, const struct rf_site_node *node, con
                                      : rf_site_replication((uint32_t)site->settings.replicas, true);
     /* The certificate is issued last, because a node that has one counts as existing, and its directory is not written again. */
     return rf_save_directory(folder) && rf_save_directory(rf_path("%s/tables.d", folder.text)) &&
-           publish_in(site, folder.text) && copy_tokens(site, folder.text) &&
+           rf_trust_save(&site->trust, folder.text) && copy_tokens(site, folder.text) &&
            rf_site_save_table(
                folder.text, "default", replication.text,
                "placement: {plugin: placement-rack}\nconflict: {plugin: conflict-lww}\n") &&

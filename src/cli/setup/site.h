@@ -25,12 +25,25 @@ struct rf_site_settings {
     char replication[RF_PATH_MAX + 1];
 };
 
+/* The progress of a CA rotation. The name of the new CA's key file records it, so that each step takes effect with one atomic write. */
+enum rf_ca_stage {
+    RF_CA_SINGLE,
+    RF_CA_PENDING, /* the new CA is in ca.crt, and the old one still issues the certificates */
+    RF_CA_ISSUING, /* the new CA issues them, and the old one is still in ca.crt */
+};
+#define RF_SITE_PENDING_KEY "ca-pending.key"
+#define RF_SITE_ISSUING_KEY "ca-issuing.key"
+
 struct rf_site {
     const char             *dir;
     struct rf_site_settings settings;
-    struct rf_authority     authority;
-    struct rf_issued        issued;
-    int                     lock_fd;
+    struct rf_trust         trust;
+    enum rf_ca_stage        stage;
+    struct rf_authority     authority; /* the CA that issues certificates */
+    /* The other CA of a rotation. The old one has no key if ca.key is lost, and no certificate if the last step was interrupted. */
+    struct rf_authority other;
+    struct rf_issued    issued;
+    int                 lock_fd;
 };
 
 /* A node as given on the command line: NODE=HOST[:PORT][@[REGION/]RACK]. */
@@ -49,6 +62,8 @@ RF_CHECKED bool rf_site_create(struct rf_site *site, const char *dir,
                                const struct rf_site_settings *settings);
 /* Opens an existing site directory, and locks it against other commands. Call rf_site_close whatever the result. */
 RF_CHECKED bool rf_site_open(struct rf_site *site, const char *dir);
+/* As rf_site_open, but `authority` has no key if ca.key is lost. */
+RF_CHECKED bool rf_site_open_for_rotation(struct rf_site *site, const char *dir);
 void            rf_site_close(struct rf_site *site);
 
 /* Checks that the name is valid for a node or a client.
@@ -86,6 +101,10 @@ RF_CHECKED bool rf_site_add_node(struct rf_site *site, const struct rf_site_node
                                  const char *san, long days);
 /* Creates a key and a certificate, records the certificate in issued/, and writes both files. */
 RF_CHECKED bool rf_site_issue(struct rf_site *site, const struct rf_subject *subject, long days);
+/* Signs a recorded certificate anew, records the result, and writes it. This invalidates pointers into the record.
+ * @param days 0 keeps its expiry */
+RF_CHECKED bool rf_site_renew(struct rf_site *site, const struct rf_issued_certificate *one,
+                              long days);
 /* Writes a recorded certificate to its usual path, and recreates the directory if it is missing. */
 RF_CHECKED bool rf_site_save_certificate(const struct rf_site               *site,
                                          const struct rf_issued_certificate *one);
@@ -96,6 +115,9 @@ struct rf_path rf_site_path(const struct rf_site *site, const struct rf_issued_c
 /* Checks that this user may write the directory of a node or client. Commands call it before they change anything.
  * @param name NULL checks the directories of all nodes */
 RF_CHECKED bool rf_site_check_writable(const struct rf_site *site, const char *name);
+/* Signs the revocation lists anew, with these certificates added, and calls rf_site_publish. Both CAs of a rotation list the same
+ * certificates, so that no revocation is forgotten when the old CA is removed. */
+RF_CHECKED bool rf_site_update_trust(struct rf_site *site, X509 *const *revoked, size_t n);
 /* Writes ca.crt and crl.pem to the site directory, and to every node directory that still exists. */
 RF_CHECKED bool rf_site_publish(const struct rf_site *site);
 

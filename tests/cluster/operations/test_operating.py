@@ -24,7 +24,8 @@ class ByHand:
         self.folder, self.port, self.nodes = folder, free_ports(6), {}
         self.urls = [f"https://127.0.0.{i}:{self.port}" for i in (1, 2, 3)]
         self.init, self.first, self.app, self.backup, self.add, self.dead = scripts("production.md")
-        self.rights, _, self.client, self.renew, self.revoke = scripts("access.md")
+        self.rights, self.client, self.renew, self.revoke = (
+            next(text for text in scripts("access.md") if words in text) for words in ("role set", "cert client", "cert renew", "cert revoke"))
         self.snapshots, self.copy, self.all_lost, self.one_lost, _ = scripts("snapshots.md")
         (self.trial,) = [text for text in scripts("install.md") if "init trial" in text]
         self.site = folder / "prod"
