@@ -484,8 +484,8 @@ struct rf_plugin_note {
 #define RF_EXAMPLE(name, text)                                                                     \
     RF_NOTE_(rf_example_##name, RF_NOTE_EXAMPLE, struct rf_example, {text})
 
-/* g++ warns of members without an initializer, although the others have names. */
-#if defined(__cplusplus) && !defined(__clang__)
+/* C++ compilers warn of members without an initializer, although the others have names. */
+#if defined(__cplusplus)
 #define RF_QUIET_                                                                                  \
     _Pragma("GCC diagnostic push")                                                                 \
         _Pragma("GCC diagnostic ignored \"-Wmissing-field-initializers\"")

@@ -122,7 +122,7 @@ def test_library(suffix, compiler, world, tmp_path):
     reason, and the next one is served."""
     reasons = {"cpp": {"index": "std::out_of_range in basic_string::at", "memory": "more memory than the arena", "nothing": "empty std::optional"},
                "rs": {"index": "the len is 5 but the index is 99", "memory": "memory allocation of", "nothing": "there is nothing"}}[suffix]
-    node, name = world.node, "library-" + compiler.strip("+")
+    node, name = world.node, "library-" + compiler.replace("+", "")
     plugin = build(tmp_path, "conflict", name, suffix, (ROOT / f"tests/plugins/languages/library.{suffix}").read_text(), CXX=compiler)
     for word, reason in reasons.items():
         table = f"{name}-{word}"
