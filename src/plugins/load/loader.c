@@ -4,6 +4,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -135,12 +136,29 @@ static struct rf_result read_plugin(const char *path, struct rf_buf *bytes, char
 
 /* ---- Loading ------------------------------------------------------------------------------ */
 
+/* Writes the path by which dlopen gets an open file. Debuggers open the same path in their own process, where /proc/self would lead to one of
+ * their own descriptors. The number is read from /proc, because getpid() differs from it if /proc belongs to another PID namespace. */
+static void name_descriptor(int fd, char ret_path[RF_LOADED_PATH_SIZE])
+{
+    char process[16] = "";
+    if (readlink("/proc/self", process, sizeof(process) - 1) < 0) {
+        strcpy(process, "self"); /* dlopen will report the error */
+    }
+    snprintf(ret_path, RF_LOADED_PATH_SIZE, "/proc/%s/fd/%d", process, fd);
+}
+
+void rf_plugin_copy_name(const struct rf_plugin_notes *notes, char ret_name[RF_COPY_NAME_SIZE])
+{
+    snprintf(ret_name, RF_COPY_NAME_SIZE, "%s %016" PRIx64, notes->note.name, notes->content_hash);
+}
+
 /* Loads a sealed copy of the checked bytes, so that a file that is replaced on disk cannot change or crash the
  * running server. */
-static void *load_bytes(struct rf_slice bytes, const char *name, int *ret_fd, char why[512])
+static void *load_bytes(struct rf_plugin *plugin, struct rf_slice bytes, char why[512])
 {
-    char path[64];
-    int  fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    char name[RF_COPY_NAME_SIZE];
+    rf_plugin_copy_name(&plugin->notes, name);
+    int fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (fd < 0) {
         (void)refuse(why, "memfd_create: %s", strerror(errno));
         return NULL;
@@ -150,15 +168,15 @@ static void *load_bytes(struct rf_slice bytes, const char *name, int *ret_fd, ch
         write(fd, bytes.data, bytes.size) == (ssize_t)bytes.size &&
         fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE | F_SEAL_SEAL) == 0;
     if (copied) {
-        snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-        handle = dlopen(path, RTLD_NOW | RTLD_LOCAL);
+        name_descriptor(fd, plugin->loaded_path);
+        handle = dlopen(plugin->loaded_path, RTLD_NOW | RTLD_LOCAL);
     }
     if (handle == NULL) {
         (void)refuse(why, "it cannot be loaded: %s", copied ? dlerror() : "no memory for a copy");
         close(fd);
         return NULL;
     }
-    *ret_fd = fd;
+    plugin->fd = fd;
     return handle;
 }
 
@@ -166,11 +184,9 @@ static void *load_bytes(struct rf_slice bytes, const char *name, int *ret_fd, ch
  * would be taken for it. dlclose leaves some objects loaded, such as those linked with -z nodelete. */
 static void unload(const struct rf_plugin *plugin)
 {
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/self/fd/%d", plugin->fd);
     rf_helpers_free(plugin->helpers);
     dlclose(plugin->handle);
-    if (dlopen(path, RTLD_NOW | RTLD_LOCAL | RTLD_NOLOAD) == NULL) {
+    if (dlopen(plugin->loaded_path, RTLD_NOW | RTLD_LOCAL | RTLD_NOLOAD) == NULL) {
         close(plugin->fd);
     }
 }
@@ -330,14 +346,15 @@ struct rf_result rf_plugin_load_copy(int fd, struct rf_plugin *ret_plugin, char 
 {
     struct rf_buf bytes = {0};
     *ret_plugin = (struct rf_plugin){.fd = fd};
-    snprintf(ret_plugin->path, sizeof(ret_plugin->path), "/proc/self/fd/%d", fd);
+    name_descriptor(fd, ret_plugin->loaded_path);
+    strcpy(ret_plugin->path, ret_plugin->loaded_path);
     struct rf_result result = rf_plugin_bytes(ret_plugin, &bytes, ret_why);
     if (rf_ok(result)) {
         result = inspect_bytes(ret_plugin, (enum rf_kind)0, NULL, rf_buf_slice(&bytes), ret_why);
     }
     rf_buf_fini(&bytes);
     RF_TRY(result);
-    ret_plugin->handle = dlopen(ret_plugin->path, RTLD_NOW | RTLD_LOCAL);
+    ret_plugin->handle = dlopen(ret_plugin->loaded_path, RTLD_NOW | RTLD_LOCAL);
     return ret_plugin->handle == NULL ? refuse(ret_why, "it cannot be loaded: %s", dlerror())
                                       : take_ops(ret_plugin->handle, ret_plugin, ret_why);
 }
@@ -465,7 +482,7 @@ static struct rf_result add_plugin(struct rf_registry *registry, struct rf_plugi
     if (registry->n == PLUGINS_MAX) {
         return refuse(why, "no room for another plugin (at most %u)", PLUGINS_MAX);
     }
-    plugin->handle = load_bytes(bytes, plugin->notes.note.name, &plugin->fd, why);
+    plugin->handle = load_bytes(plugin, bytes, why);
     if (plugin->handle == NULL) {
         return rf_result(RF_PLUGIN_REFUSED);
     }

@@ -7,6 +7,9 @@
 #include "plugins/load/elf_note.h"
 #include "plugins/call/guard.h"
 
+#define RF_LOADED_PATH_SIZE 48u
+#define RF_COPY_NAME_SIZE 96u
+
 /* One loaded plugin. */
 struct rf_plugin {
     struct rf_plugin_notes notes;
@@ -18,11 +21,12 @@ struct rf_plugin {
         struct rf_storage_ops    storage;
         struct rf_hook_ops       hook; /* only in a process of its own: src/hooks */
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
-    const void        *symbol;     /* `ringfort_plugin`: an address inside the loaded file */
-    void              *handle;     /* of dlopen */
-    int                fd;         /* the sealed copy of its file */
-    bool               is_current; /* rf_registry_get returns it */
-    struct rf_helpers *helpers;    /* the processes that run its calls; NULL: this one does */
+    const void        *symbol; /* `ringfort_plugin`: an address inside the loaded file */
+    void              *handle; /* of dlopen */
+    int                fd;     /* the sealed copy of its file */
+    char               loaded_path[RF_LOADED_PATH_SIZE]; /* of `fd`, as dlopen got it */
+    bool               is_current;                       /* rf_registry_get returns it */
+    struct rf_helpers *helpers; /* the processes that run its calls; NULL: this one does */
 };
 
 /* What keeps a fault of a plugin from ending the node. */
@@ -72,6 +76,10 @@ struct rf_plugin_version rf_plugin_version_of(const struct rf_plugin *plugin);
 /* Appends the bytes that were loaded, whatever has become of the file. RF_OK, or RF_PLUGIN_REFUSED with a sentence. */
 RF_CHECKED struct rf_result rf_plugin_bytes(const struct rf_plugin *plugin, struct rf_buf *bytes,
                                             char ret_why[512]);
+
+/* Writes the name of the plugin's sealed copy, which /proc/PID/maps and perf show as "/memfd:NAME (deleted)". It contains the file's hash, so that
+ * a profile tells versions apart. Thread: any. */
+void rf_plugin_copy_name(const struct rf_plugin_notes *notes, char ret_name[RF_COPY_NAME_SIZE]);
 
 /* For a helper process: loads the sealed copy of a plugin that its node has checked. RF_OK, or RF_PLUGIN_REFUSED with a sentence. */
 RF_CHECKED struct rf_result rf_plugin_load_copy(int fd, struct rf_plugin *ret_plugin,
