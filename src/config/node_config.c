@@ -186,6 +186,10 @@ const struct rf_setting rf_node_settings[] = {
     {"plugins.trusted", RF_SET_NAMES, AT(plugins.trusted), 0, 0, "", NULL, START,
      "policy plugins that run inside the node's process even where no memory protection keys contain "
      "them; if one crashes, so does the node"},
+    {"plugins.save_failed_calls", RF_SET_BOOL, AT(plugins.save_failed_calls), 0, 0, "false", NULL,
+     START,
+     "save the last 10 failed calls of policy plugins, with their keys and values, in plugin-cases in the "
+     "data directory, for `plugin check --replay`"},
     {"tables_dir", RF_SET_PATH, AT(tables_dir), 1, RF_PATH_MAX, "tables.d", NULL, START,
      "directory of table definition files"},
 };

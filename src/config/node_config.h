@@ -99,6 +99,7 @@ struct rf_node_config {
         char                dir[RF_PATH_MAX + 1];
         bool                allow_io;
         struct rf_addresses trusted;
+        bool                save_failed_calls;
     } plugins;
     char tables_dir[RF_PATH_MAX + 1];
     struct {
