@@ -23,7 +23,7 @@
  *  - A function depends on its arguments only: no files, clocks, threads, randomness, heap or globals.
  *    The loader rejects a plugin that imports more than a few functions like memcpy, strlen and floor;
  *    plugin-symbols.txt, installed with the documentation, lists them. There is no printf, qsort or strtol.
- *    Memory comes from rf_alloc(), and is freed when the call returns.
+ *    Memory comes from rf_alloc(), and is freed when the call returns. rf_debug() prints debug messages.
  *  - The same function runs on several threads concurrently.
  *  - `in` is read-only and valid only during the call. Results go into `out`, whose fields start as 0.
  *  - Return RF_OK, or rf_fail(&out->error, RF_..., "what went wrong"). The log names plugin and table.
@@ -119,6 +119,8 @@ struct rf_call_arena {
     /* Does not return: the call ends as a failure of the plugin, with this text. For code that has no way to
      * return an error, such as a panic. */
     void (*fail)(const char *text, uint64_t size);
+    /* Use rf_debug(). It is present only if `size` includes it. */
+    void (*debug)(const char *format, ...) __attribute__((format(printf, 1, 2)));
 };
 
 /* Returns zeroed memory for n elements, aligned to 16 bytes, or NULL if the arena has too little left. */
@@ -132,6 +134,12 @@ static inline void rf_release(const struct rf_call_arena *arena, void *block)
 {
     arena->release(block);
 }
+
+/* Prints a debug message of up to 239 bytes: rf_debug(in->arena, "%u values", in->n_values). `ringfort plugin check` shows the last 64 of
+ * a call, and so does a node's log at level debug. The format is that of printf, with %d, %i, %u, %x, %c, %s, %.*s, %p and %f.
+ * Servers up to Ringfort 0.4 load the plugin too, and ignore its messages. */
+#define rf_debug(arena, ...)                                                                       \
+    ((arena)->size > offsetof(struct rf_call_arena, debug) ? (arena)->debug(__VA_ARGS__) : (void)0)
 
 /* For allocators that get no `in`, as those of C++ and Rust: if a policy defines this variable, the loader
  * points it to the arena. It serves all calls on all threads, also those of `check`. */

@@ -18,6 +18,7 @@
 #include "hooks/position.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
+#include "plugins/call/tracer.h"
 #include "plugins/load/loader.h"
 
 #define ROUND_MS 100u      /* between two looks at the logs */
@@ -69,6 +70,7 @@ static void *watch(void *argument)
 {
     struct run   *run = argument;
     uint64_t      stopped_ms = 0;
+    uint64_t      traced_ms = 0; /* when this process was last seen under a debugger */
     struct pollfd server = {.fd = STDIN_FILENO, .events = POLLIN};
     for (;;) {
         uint64_t call_ms = atomic_load(&run->progress->call_ms);
@@ -80,8 +82,10 @@ static void *watch(void *argument)
             end_at(stopped_ms + RF_HOOK_GOODBYE_MS, run,
                    "the server has exited, but the plugin did not stop");
         }
-        if (call_ms != 0) {
-            end_at(call_ms + run->task->timeout_ms, run,
+        if (call_ms != 0 && rf_tracer_has_me()) {
+            traced_ms = now_ms(); /* time at a breakpoint does not count */
+        } else if (call_ms != 0 && call_ms == atomic_load(&run->progress->call_ms)) {
+            end_at((call_ms > traced_ms ? call_ms : traced_ms) + run->task->timeout_ms, run,
                    "the plugin did not respond within the hook's timeout; it is restarted");
         }
     }
@@ -107,6 +111,14 @@ static void begin_call(const struct run *run)
 static void end_call(const struct run *run)
 {
     atomic_store(&run->progress->call_ms, 0);
+}
+
+static const struct rf_hook_task *crash_task; /* for the signal handler */
+
+static void log_crash(const char *why, const char *where)
+{
+    rf_log(RF_LOG_ERROR, "hook_crashed", "table=%s plugin=%s why=\"%s\" where=\"%s\"",
+           crash_task->table, crash_task->plugin, why, where);
 }
 
 static void log_failure(const struct run *run, const char *operation, int32_t rc,
@@ -342,6 +354,8 @@ int rf_hook_run(void)
     rf_log_setup(RF_LOG_INFO, run.task->node);
     end_call(&run);
     ignore_signals();
+    crash_task = run.task;
+    rf_guard_report_crashes(log_crash);
     if (pthread_create(&thread, NULL, watch, &run) != 0 || !lock(&run) || !open_stream(&run)) {
         rf_log(atomic_load(&run.stopping) ? RF_LOG_DEBUG : RF_LOG_ERROR, "hook_failed",
                "table=%s plugin=%s dir=%s text=\"the directory of the hook cannot be used\"",

@@ -180,12 +180,13 @@ AT(rf_placement_in, arena, 64);
 AT(rf_placement_in, racks, 72);
 
 PIN(RF_ARENA_MAX >= 33554432);
-SIZE(rf_call_arena, 32);
+SIZE(rf_call_arena, 40);
 AT(rf_call_arena, size, 0);
 AT(rf_call_arena, reserved, 4);
 AT(rf_call_arena, alloc, 8);
 AT(rf_call_arena, release, 16);
 AT(rf_call_arena, fail, 24);
+AT(rf_call_arena, debug, 32);
 
 PIN(RF_KIND_STORAGE == 5 && RF_DAMAGED == 16 && RF_NO_SPACE == 17 && RF_WOULD_WAIT == 18);
 PIN(RF_VOLATILE == 1 && RF_GETS_AT_ONCE == 2 && RF_REVERSE == 1 && RF_NO_WAIT == 2);

@@ -26,6 +26,8 @@ pub struct rf_call_arena {
     pub alloc: unsafe extern "C" fn(u64) -> *mut u8,
     pub release: unsafe extern "C" fn(*mut u8),
     pub fail: unsafe extern "C" fn(*const u8, u64) -> !,
+    /// Present only if `size` includes it.
+    pub debug: unsafe extern "C" fn(*const core::ffi::c_char, ...),
 }
 
 pub type Check = unsafe extern "C" fn(*const u8, *mut rf_error) -> i32;

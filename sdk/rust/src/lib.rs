@@ -12,8 +12,9 @@
 //!
 //! All but the last are policies. A policy is a `no_std` crate that is built with `panic = "abort"`.
 //! It may use `alloc`, whose memory comes from the arena of the call and ends with it. A panic ends
-//! the call as a failure of the plugin. `ringfort plugin new KIND NAME --language rust` makes a
-//! whole plugin, and the C headers state the rules of each kind.
+//! the call as a failure of the plugin, and [`debug!`] prints a message.
+//! `ringfort plugin new KIND NAME --language rust` makes a whole plugin, and the C headers state
+//! the rules of each kind.
 #![cfg_attr(not(feature = "std"), no_std)]
 #![warn(missing_docs)]
 
@@ -23,6 +24,8 @@ extern crate alloc;
 pub mod abi;
 pub mod compaction;
 pub mod conflict;
+#[doc(hidden)]
+pub mod debug;
 mod error;
 #[doc(hidden)]
 pub mod note;

@@ -16,8 +16,17 @@ const ALIGNMENT: usize = 16;
 #[link(name = "c")] // for memcpy and the like
 unsafe extern "C" {}
 
-fn arena() -> &'static rf_call_arena {
-    unsafe { &*ARENA.load(Ordering::Relaxed) }
+/// It is a raw pointer, because an older server's struct is shorter than ours.
+fn arena() -> *const rf_call_arena {
+    ARENA.load(Ordering::Relaxed)
+}
+
+pub(crate) fn print(message: core::fmt::Arguments) {
+    if unsafe { (*arena()).size } as usize > core::mem::offset_of!(rf_call_arena, debug) {
+        let mut buffer = rf_error { text: [0; 240] };
+        Reason::new(&mut buffer, message);
+        unsafe { ((*arena()).debug)(c"%s".as_ptr(), buffer.text.as_ptr()) }
+    }
 }
 
 struct Allocator;
@@ -30,9 +39,9 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         unsafe {
             if layout.align() <= ALIGNMENT {
-                return (arena().alloc)(layout.size() as u64);
+                return ((*arena()).alloc)(layout.size() as u64);
             }
-            let block = (arena().alloc)(layout.size().saturating_add(layout.align()) as u64);
+            let block = ((*arena()).alloc)(layout.size().saturating_add(layout.align()) as u64);
             if block.is_null() {
                 return block;
             }
@@ -45,7 +54,7 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         unsafe {
             let is_moved = layout.align() > ALIGNMENT;
-            (arena().release)(if is_moved { *block.cast::<*mut u8>().sub(1) } else { block });
+            ((*arena()).release)(if is_moved { *block.cast::<*mut u8>().sub(1) } else { block });
         }
     }
 }
@@ -57,7 +66,7 @@ fn fail(panic: &core::panic::PanicInfo) -> ! {
     for byte in error.text.iter_mut().filter(|byte| **byte == b'\n') {
         *byte = b' ';
     }
-    unsafe { (arena().fail)(error.text.as_ptr(), size as u64) }
+    unsafe { ((*arena()).fail)(error.text.as_ptr(), size as u64) }
 }
 
 // `core` and `alloc` were compiled for unwinding, so they refer to these. Nothing unwinds.

@@ -53,6 +53,16 @@ bool rf_case_fail(struct rf_case *one, const char *format, ...)
     return false;
 }
 
+void rf_case_escape(const void *data, size_t size, char *ret_text)
+{
+    const uint8_t *bytes = data;
+    ret_text[0] = 0;
+    for (size_t i = 0; i < size; i++) {
+        bool plain = bytes[i] >= 0x20 && bytes[i] < 0x7f;
+        ret_text += snprintf(ret_text, RF_ESCAPED_SIZE(1), plain ? "%c" : "\\x%02x", bytes[i]);
+    }
+}
+
 bool rf_case_run(struct rf_case *one, rf_case_test *test, void *context)
 {
     one->at = 0;
@@ -200,16 +210,17 @@ bool rf_case_load(struct rf_case *one, const char *path, const char *plugin)
 {
     char  name[64] = "";
     FILE *file = fopen(path, "re");
-    bool  good = file != NULL &&
-                 fscanf(file, "ringfort case 1 %63s %" SCNu32 " %" SCNu32, name, &one->property,
-                        &one->n) == 3 &&
-                 strcmp(name, plugin) == 0 && one->n <= RF_CASE_DRAWS;
+    if (file == NULL) {
+        rf_notice("cannot read %s: %s", path, strerror(errno));
+        return false;
+    }
+    bool good = fscanf(file, "ringfort case 1 %63s %" SCNu32 " %" SCNu32, name, &one->property,
+                       &one->n) == 3 &&
+                strcmp(name, plugin) == 0 && one->n <= RF_CASE_DRAWS;
     for (uint32_t i = 0; good && i < one->n; i++) {
         good = fscanf(file, "%" SCNu32, &one->draws[i]) == 1;
     }
-    if (file != NULL) {
-        fclose(file);
-    }
+    fclose(file);
     if (!good) {
         rf_notice("%s is not a test case for %s", path, plugin);
     }

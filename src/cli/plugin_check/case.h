@@ -5,6 +5,7 @@
 #define RF_CLI_PLUGIN_CHECK_CASE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "base/rng.h"
 
@@ -30,6 +31,10 @@ void rf_case_note(struct rf_case *one, const char *format, ...)
 /* Keeps the reason, and returns false. */
 bool rf_case_fail(struct rf_case *one, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Writes bytes as printable ASCII, with \xNN for the others, and a NUL. @param ret_text RF_ESCAPED_SIZE(size) bytes */
+void rf_case_escape(const void *data, size_t size, char *ret_text);
+#define RF_ESCAPED_SIZE(size) (4 * (size) + 1)
 
 /* Does the property hold for the case? */
 typedef bool rf_case_test(void *context, struct rf_case *one);

@@ -11,16 +11,28 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "cli/plugin_check/closed.h"
+#include "cli/plugin_check/node_case.h"
 #include "cli/plugin_check/properties.h"
+#include "cli/plugin_check/source.h"
 #include "cli/term/output.h"
+#include "plugins/call/crash_site.h"
+#include "plugins/call/messages.h"
 #include "plugins/call/quarantine.h"
+#include "plugins/call/tracer.h"
 
 struct run {
     struct rf_checked        *checked;
     const struct rf_property *properties;
     uint32_t                  n_properties;
-    struct rf_case           *one; /* the running case; in memory that outlives the process */
+    struct rf_case           *one;  /* the running case; in memory that outlives the process */
+    const char               *path; /* of the plugin's file */
+    bool                      is_from_node; /* the only property is a call that a node saved */
 };
+
+static struct {
+    bool     are_shown;
+    uint64_t n_hidden;
+} messages;
 
 static uint64_t read_ns(clockid_t clock)
 {
@@ -57,6 +69,39 @@ bool rf_check_failed(struct rf_checked *checked, struct rf_case *one, const char
 
 /* ---- Reports ------------------------------------------------------------------------------ */
 
+static void print_message(const struct rf_plugin_use *use, enum rf_operation operation,
+                          const char *text)
+{
+    char escaped[RF_ESCAPED_SIZE(RF_MESSAGE_SIZE)];
+    (void)use;
+    if (!messages.are_shown) {
+        messages.n_hidden++;
+        return;
+    }
+    rf_case_escape(text, strnlen(text, RF_MESSAGE_SIZE), escaped);
+    printf("debug     %s: %s\n", rf_operation_name(operation), escaped);
+    (void)fflush(stdout); /* the next call may end the process, or stop at a breakpoint */
+}
+
+void rf_check_show_messages(bool all)
+{
+    messages.are_shown = all;
+    rf_messages_listen(print_message);
+}
+
+/* Prints the source line of a crash, if the reason has an offset in the plugin. */
+static void report_source(const struct run *run)
+{
+    char      source[RF_SOURCE_SIZE] = "";
+    uintptr_t offset = 0;
+    if (rf_crash_site_parse(run->one->why, &offset)) {
+        rf_source_find(run->path, offset, source);
+    }
+    if (source[0] != 0) {
+        printf("The crash is in %s\n", source);
+    }
+}
+
 /* Prints the failing case, and saves it unless it came from a file. */
 static void report_case(const struct run *run, bool save)
 {
@@ -64,6 +109,7 @@ static void report_case(const struct run *run, bool save)
     const char           *name = run->checked->notes->note.name;
     char                  path[80];
     printf("FAILED    %s\n\n%s%s\n", run->properties[one->property].rule, one->text, one->why);
+    report_source(run);
     snprintf(path, sizeof(path), "%s.case", name);
     if (save && rf_case_save(one, path, name)) {
         printf("\nThe case is in %s; --replay %s runs it again.\n", path, path);
@@ -77,6 +123,9 @@ static void report_figures(const struct rf_checked *checked)
            " ns\n%s",
            call_ns->count, rf_histogram_value_at(call_ns, 50000),
            rf_histogram_value_at(call_ns, 99000), checked->figures);
+    if (messages.n_hidden != 0) {
+        printf("%" PRIu64 " debug messages; --debug prints them\n", messages.n_hidden);
+    }
 }
 
 /* ---- Running ------------------------------------------------------------------------------ */
@@ -95,7 +144,7 @@ static bool test_case(void *context, struct rf_case *one)
             return false;
         }
         always_slow &= run->checked->slow_calls;
-        if (always_slow == 0) {
+        if (always_slow == 0 || rf_tracer_has_me()) { /* a debugger makes any call slow */
             return true;
         }
         (void)rf_quarantine_end(use);
@@ -116,7 +165,7 @@ static void describe(struct run *run)
     struct rf_case *one = run->one;
     char            why[sizeof(one->why)];
     memcpy(why, one->why, sizeof(why));
-    one->verbose = true;
+    one->verbose = messages.are_shown = true;
     one->fresh = false;
     if (rf_case_run(one, test_case, run)) {
         memcpy(one->why, why, sizeof(why));
@@ -152,11 +201,11 @@ static bool check_property(struct run *run, uint32_t number, const struct rf_che
 
 static bool replay(struct run *run, const char *path)
 {
-    if (!rf_case_load(run->one, path, run->checked->notes->note.name) ||
-        run->one->property >= run->n_properties) {
+    if (!run->is_from_node && (!rf_case_load(run->one, path, run->checked->notes->note.name) ||
+                               run->one->property >= run->n_properties)) {
         return false;
     }
-    run->one->verbose = true;
+    run->one->verbose = messages.are_shown = true;
     bool holds = rf_case_run(run->one, test_case, run);
     if (holds) {
         printf("ok        %s\n\n%s", run->properties[run->one->property].rule, run->one->text);
@@ -181,6 +230,15 @@ static bool check_all(struct run *run, const struct rf_check_options *options)
     return true;
 }
 
+static bool run_here(struct run *run, const struct rf_plugin *plugin,
+                     const struct rf_check_options *options)
+{
+    rf_closed_start((uintptr_t)plugin->symbol);
+    bool good = check_all(run, options);
+    rf_closed_stop((uintptr_t)plugin->symbol);
+    return good;
+}
+
 /* A plugin may end the process, for example with exit(). So another one runs it. */
 static bool run_apart(struct run *run, const struct rf_plugin *plugin,
                       const struct rf_check_options *options)
@@ -190,8 +248,7 @@ static bool run_apart(struct run *run, const struct rf_plugin *plugin,
     pid_t child = fork();
     if (child == 0) {
         rf_guard_forked();
-        rf_closed_start((uintptr_t)plugin->symbol);
-        bool good = check_all(run, options);
+        bool good = run_here(run, plugin, options);
         (void)fflush(stdout);
         _exit(good ? 0 : 1);
     }
@@ -211,12 +268,19 @@ bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin_use *use,
                      const struct rf_check_options *options)
 {
     static struct rf_checked checked;
-    struct run               run = {.checked = &checked};
+    struct run               run = {.checked = &checked, .path = plugin->path};
     checked = (struct rf_checked){.notes = &plugin->notes, .use = use};
     run.properties =
         plugin->notes.note.kind == RF_KIND_CONFLICT ? rf_check_conflict(&checked, &run.n_properties)
         : plugin->notes.note.kind == RF_KIND_PLACEMENT ? rf_check_placement(&run.n_properties)
                                                        : rf_check_compaction(&run.n_properties);
+    if (options->replay != NULL && rf_node_case_is(options->replay)) {
+        run.is_from_node = true;
+        run.properties = rf_node_case_load(options->replay, &checked, options->has_plugin_options);
+        if (run.properties == NULL) {
+            return false;
+        }
+    }
     void *shared = run.properties == NULL ? MAP_FAILED
                                           : mmap(NULL, sizeof(*run.one), PROT_READ | PROT_WRITE,
                                                  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -225,7 +289,9 @@ bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin_use *use,
         return false;
     }
     run.one = shared;
-    bool good = run_apart(&run, plugin, options);
+    /* A debugger does not follow a child process by default, so it would miss the plugin's breakpoints. */
+    bool good =
+        rf_tracer_has_me() ? run_here(&run, plugin, options) : run_apart(&run, plugin, options);
     (void)munmap(shared, sizeof(*run.one));
     return good;
 }

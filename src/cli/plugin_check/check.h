@@ -8,7 +8,13 @@ struct rf_check_options {
     uint64_t    seed;
     uint32_t    cases;  /* of each property; 0: the usual number */
     const char *replay; /* file with one case, which is run alone; NULL: none */
+    bool
+        has_plugin_options; /* the command line sets options of the plugin; they replace those of a node's case */
 };
+
+/* Makes the check print the debug messages of a policy: all of them, or only those of a case that fails or is replayed. Call it before the
+ * plugin is loaded. */
+void rf_check_show_messages(bool all);
 
 /* Checks the plugin, and prints to standard output what it found. The first case that breaks a rule is made smaller,
  * printed, and saved in the file NAME.case of the working directory. Returns whether all rules are kept. */

@@ -21,6 +21,13 @@ void rf_closed_start(uintptr_t function)
     rf_variables_close((const void *)function);
 }
 
+void rf_closed_stop(uintptr_t function)
+{
+    if (!rf_guard_protects()) {
+        rf_variables_open((const void *)function);
+    }
+}
+
 void rf_closed_begin(void *memory, size_t size)
 {
     rf_assert((uintptr_t)memory % page_size() == 0 && size % page_size() == 0);

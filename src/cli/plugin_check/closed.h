@@ -7,9 +7,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Closes the plugin's global and static variables until the process ends, and makes the guard end only the call when a
+/* Closes the plugin's global and static variables until rf_closed_stop, and makes the guard end only the call when a
  * plugin faults. Does nothing where there are protection keys. @param function address of any function of the plugin */
 void rf_closed_start(uintptr_t function);
+void rf_closed_stop(uintptr_t function);
 /* Makes memory read-only during a call into the plugin, and writable again. @param memory whole pages. */
 void rf_closed_begin(void *memory, size_t size);
 void rf_closed_end(void *memory, size_t size);

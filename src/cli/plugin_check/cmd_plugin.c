@@ -12,11 +12,13 @@
 #include "cli/command/installed.h"
 #include "cli/command/json.h"
 #include "cli/plugin_check/check.h"
+#include "cli/plugin_check/symfs.h"
 #include "cli/term/output.h"
 
 static struct {
     long        seed, cases;
-    const char *replay;
+    const char *replay, *symfs;
+    bool        debug;
 } options = {.seed = 1};
 
 static const struct rf_cli_option option_table[] = {
@@ -25,6 +27,11 @@ static const struct rf_cli_option option_table[] = {
     {"cases", "N", "number of test cases for each rule", .count = &options.cases,
      .max = 1000000000},
     {"replay", "FILE", "run only the test case in this file", .text = &options.replay},
+    {"debug", NULL, "print all debug messages of a policy, not only those of a failing case",
+     .flag = &options.debug},
+    {"symfs", "DIR",
+     "also add the plugin's symbols to this directory, for `perf report --symfs DIR`",
+     .text = &options.symfs},
     {0},
 };
 
@@ -80,6 +87,9 @@ static int run_plugin_info(struct rf_cli *cli)
     if (!rf_cli_plugin_file(cli->words[0], &file)) {
         return RF_EXIT_INVALID;
     }
+    if (options.symfs != NULL && !rf_symfs_add(options.symfs, cli->words[0], &file.notes)) {
+        return RF_EXIT_FAILED;
+    }
     const struct rf_plugin_note *note = &file.notes.note;
     if (cli->json) {
         json_t *list = json_array();
@@ -99,7 +109,8 @@ static int run_plugin_info(struct rf_cli *cli)
 }
 
 RF_COMMAND(plugin_info, .name = "plugin info", .words = {"FILE", 1, 1}, .run = run_plugin_info,
-           .takes = "output", .help = "print a plugin's kind, version and options",
+           .options = option_table, .takes = "symfs output",
+           .help = "print a plugin's kind, version and options",
            .example = "plugin info largest.so");
 
 /* ---- check -------------------------------------------------------------------------------- */
@@ -176,10 +187,12 @@ static int check_hook(const struct rf_cli *cli, const struct rf_plugin_file *fil
     return rf_cli_end_output(code);
 }
 
-static struct rf_check_options check_options(void)
+static struct rf_check_options check_options(const struct rf_cli *cli)
 {
-    return (struct rf_check_options){
-        .seed = (uint64_t)options.seed, .cases = (uint32_t)options.cases, .replay = options.replay};
+    return (struct rf_check_options){.seed = (uint64_t)options.seed,
+                                     .cases = (uint32_t)options.cases,
+                                     .replay = options.replay,
+                                     .has_plugin_options = cli->n_words > 1};
 }
 
 struct engine_source {
@@ -199,7 +212,7 @@ static int check_engine(struct rf_registry *registry, const struct rf_cli *cli,
                         const struct rf_plugin_file *file)
 {
     struct engine_source    source = {registry, cli, file};
-    struct rf_check_options check = check_options();
+    struct rf_check_options check = check_options(cli);
     enum rf_check_verdict   verdict = rf_check_storage(
         file->name, (struct rf_check_loader){load_engine, &source, cli->words[0]}, &check);
     return verdict == RF_CHECK_PASSED    ? RF_EXIT_OK
@@ -222,11 +235,12 @@ static int check_file(const struct rf_cli *cli)
         rf_notice("out of memory");
         return RF_EXIT_FAILED;
     }
+    rf_check_show_messages(options.debug);
     bool                  is_engine = file.notes.note.kind == RF_KIND_STORAGE;
     struct rf_plugin_use *use = is_engine ? NULL : load(registry, cli, &file, &plugin);
     int                   code = is_engine ? check_engine(registry, cli, &file) : RF_EXIT_INVALID;
     if (use != NULL) {
-        struct rf_check_options check = check_options();
+        struct rf_check_options check = check_options(cli);
         code = rf_check_plugin(plugin, use, &check) ? RF_EXIT_OK : RF_EXIT_FAILED;
     }
     rf_mem_free(use);
@@ -255,6 +269,7 @@ static int run_plugin_check(struct rf_cli *cli)
 }
 
 RF_COMMAND(plugin_check, .name = "plugin check", .words = {"FILE [NAME=VALUE]...", 1, 64},
-           .run = run_plugin_check, .options = option_table, .takes = "seed cases replay output",
+           .run = run_plugin_check, .options = option_table,
+           .takes = "seed cases replay debug output",
            .help = "test whether a plugin follows the rules of its kind, with these options",
            .example = "plugin check largest.so");

@@ -132,13 +132,10 @@ static void note_values(struct rf_case *one, const char *what, const struct valu
     size_t at = 0;
     for (uint32_t i = 0; one->verbose && i < values->n; i++) {
         struct rf_bytes bytes = values->list[i].bytes;
-        at += (size_t)snprintf(text + at, sizeof(text) - at, "%s\"", i == 0 ? "" : ", ");
-        for (uint64_t b = 0; b < bytes.size && b < 40; b++) {
-            bool plain = bytes.data[b] >= 0x20 && bytes.data[b] < 0x7f;
-            at += (size_t)snprintf(text + at, sizeof(text) - at, plain ? "%c" : "\\x%02x",
-                                   bytes.data[b]);
-        }
-        at += (size_t)snprintf(text + at, sizeof(text) - at, "%s\"", bytes.size > 40 ? "..." : "");
+        char            escaped[RF_ESCAPED_SIZE(40)];
+        rf_case_escape(bytes.data, bytes.size < 40 ? bytes.size : 40, escaped);
+        at += (size_t)snprintf(text + at, sizeof(text) - at, "%s\"%s%s\"", i == 0 ? "" : ", ",
+                               escaped, bytes.size > 40 ? "..." : "");
         at = at < sizeof(text) - 180 ? at : sizeof(text) - 180;
     }
     rf_case_note(one, "%s: %s", what, text);

@@ -16,6 +16,7 @@
 #include "hooks/hooks.h"
 #include "io/clock.h"
 #include "io/fs_posix.h"
+#include "plugins/call/tracer.h"
 
 #define TABLE 1000u
 #define CHANGES 3000u
@@ -134,7 +135,8 @@ static bool wait_for(const struct checking *checking, uint64_t n, uint64_t resta
         if (status.position > n) { /* it is the number of the next one */
             return true;
         }
-        since_ms = status.changes > seen ? now_ms() : since_ms;
+        bool is_debugged = rf_tracer_has_process((pid_t)status.pid);
+        since_ms = status.changes > seen || is_debugged ? now_ms() : since_ms;
         seen = status.changes;
         (void)usleep(2000);
     }

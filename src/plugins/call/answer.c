@@ -9,8 +9,9 @@ bool rf_policy_ask(struct rf_plugin_use *use, enum rf_operation operation, const
     }
     if (rc != RF_OK) {
         error->text[sizeof(error->text) - 1] = 0;
-        rf_guard_blame(use, operation,
-                       error->text[0] != 0 ? error->text : "it failed without giving a reason");
+        rf_guard_blame_call(use, operation, in,
+                            error->text[0] != 0 ? error->text
+                                                : "it failed without giving a reason");
         return false;
     }
     return true;

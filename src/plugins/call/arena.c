@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "plugins/call/messages.h"
 #include "plugins/call/switch.h"
 
 #define SMALLEST 16u /* the smallest block size in bytes, and the alignment of all blocks */
@@ -87,7 +88,8 @@ RF_GUARDED static void fail_call(const char *text, uint64_t size)
 const struct rf_call_arena rf_plugin_arena = {.size = sizeof(rf_plugin_arena),
                                               .alloc = alloc_block,
                                               .release = release_block,
-                                              .fail = fail_call};
+                                              .fail = fail_call,
+                                              .debug = rf_messages_add};
 
 /* ---- Around a call ------------------------------------------------------------------------ */
 

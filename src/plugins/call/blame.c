@@ -187,7 +187,7 @@ void rf_blame_note_closed(const struct rf_plugin_use *use)
     pthread_mutex_unlock(&lock);
 }
 
-void rf_blame_crash(const char *why)
+void rf_blame_crash(const char *why, const void *context)
 {
     const struct rf_plugin_use *blamed[OPEN_MAX] = {called};
     uint32_t                    n = called != NULL;
@@ -196,6 +196,6 @@ void rf_blame_crash(const char *why)
         n += blamed[n] != NULL;
     }
     if (n != 0) {
-        rf_quarantine_blame_deaths(blamed, n, RF_OP_STORAGE, why);
+        rf_quarantine_blame_deaths(blamed, n, RF_OP_STORAGE, why, context);
     }
 }

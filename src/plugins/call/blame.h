@@ -17,8 +17,9 @@ void rf_blame_own_thread(void);
  * `use` must stay alive in between. */
 void rf_blame_note_open(const struct rf_plugin_use *use);
 void rf_blame_note_closed(const struct rf_plugin_use *use);
-/* Call from a signal handler when the process is about to die. Records the engines that may have caused the crash. Blocks. */
-void rf_blame_crash(const char *why);
+/* Call from a signal handler when the process is about to die. Records the engines that may have caused the crash. Blocks.
+ * @param context the handler's third argument, or NULL */
+void rf_blame_crash(const char *why, const void *context);
 
 /* ---- Deaths with no identifiable cause, such as the kernel's OOM killer. A file in the data directory counts them. */
 

@@ -58,7 +58,7 @@ bool rf_compaction_pick(struct rf_plugin_use *use, struct rf_compaction_in *in,
     memset(scratch, 0, in->n_runs);
     const char *fault = find_fault(in, &plan, scratch);
     if (fault != NULL) {
-        rf_guard_blame(use, RF_OP_PICK, fault);
+        rf_guard_blame_call(use, RF_OP_PICK, in, fault);
         return false;
     }
     *ret_plan = plan;

@@ -172,13 +172,9 @@ static enum rf_store_status merge_to_one(struct rf_plugin_use *use, struct rf_sl
         return RF_STORE_FOUND;
     }
     struct rf_conflict_in in = input_of(use, key, values, n, flags);
-    enum rf_store_status  status = rf_conflict_ask(use, RF_OP_MERGE, &in, reply);
+    enum rf_store_status  status = rf_conflict_ask_for_one(use, &in, reply);
     if (status != RF_STORE_FOUND) {
         return status;
-    }
-    if (reply->value == NULL && reply->n_kept != 1) {
-        rf_guard_blame(use, RF_OP_MERGE, "a plugin with RF_MERGES left several values");
-        return RF_STORE_PLUGIN_FAILED;
     }
     for (uint32_t i = 0; i < n && reply->value == NULL; i++) {
         *value = reply->keeps[i] ? values[i] : *value;

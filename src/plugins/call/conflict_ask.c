@@ -20,7 +20,7 @@ void rf_conflict_reply_fini(struct rf_conflict_reply *reply)
 
 static enum rf_store_status blame(const struct question *question, const char *why)
 {
-    rf_guard_blame(question->use, question->operation, why);
+    rf_guard_blame_call(question->use, question->operation, question->in, why);
     return RF_STORE_PLUGIN_FAILED;
 }
 
@@ -155,6 +155,17 @@ enum rf_store_status rf_conflict_ask(struct rf_plugin_use *use, enum rf_operatio
     if (again) {
         status = ask_once(&question, &capacity, &again, ret_reply);
         return again ? blame(&question, "its result differs from call to call") : status;
+    }
+    return status;
+}
+
+enum rf_store_status rf_conflict_ask_for_one(struct rf_plugin_use *use, struct rf_conflict_in *in,
+                                             struct rf_conflict_reply *ret_reply)
+{
+    enum rf_store_status status = rf_conflict_ask(use, RF_OP_MERGE, in, ret_reply);
+    if (status == RF_STORE_FOUND && ret_reply->value == NULL && ret_reply->n_kept != 1) {
+        return blame(&(struct question){use, RF_OP_MERGE, in},
+                     "a plugin with RF_MERGES left several values");
     }
     return status;
 }

@@ -24,6 +24,9 @@ struct rf_conflict_reply {
 enum rf_store_status rf_conflict_ask(struct rf_plugin_use *use, enum rf_operation operation,
                                      struct rf_conflict_in    *in,
                                      struct rf_conflict_reply *ret_reply);
+/* The same for `merge` of a plugin with RF_MERGES, which must leave exactly one value. */
+enum rf_store_status rf_conflict_ask_for_one(struct rf_plugin_use *use, struct rf_conflict_in *in,
+                                             struct rf_conflict_reply *ret_reply);
 void                 rf_conflict_reply_fini(struct rf_conflict_reply *reply);
 
 #endif

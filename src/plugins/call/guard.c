@@ -20,15 +20,21 @@
 #include "base/mem.h"
 #include "plugins/call/arena.h"
 #include "plugins/call/blame.h"
+#include "plugins/call/crash_site.h"
 #include "plugins/call/helpers.h"
+#include "plugins/call/messages.h"
 #include "plugins/call/quarantine.h"
+#include "plugins/call/saved_calls.h"
 #include "plugins/call/switch.h"
+#include "plugins/call/tracer.h"
 
 #define CLOSED                                                                                     \
     65536u /* bytes on both sides of a plugin's memory: more than plugins copy at once in tests */
 #define STACK (256u * 1024)        /* bytes; the signal stack is as large */
 #define MEMORY_MIN (64u * 1024)    /* bytes of a thread's rf_guard_memory */
 #define MEMORY_KEPT (1024u * 1024) /* a larger block is given back by the next call */
+#define MESSAGES_MAPPED 16384u     /* bytes for struct rf_messages */
+static_assert(sizeof(struct rf_messages) <= MESSAGES_MAPPED);
 /* A plugin may use one part in so many of the time for slow calls, and so many ms of it at once. With a hundredth, the p99 of
  * other tables does not show it. */
 #define SLOW_SHARE 100u
@@ -37,6 +43,8 @@
 /* Shipped plugins bound their work by refusing large input, so on a slow processor they are slow like the rest of the server, and
  * not faulty. This limit only ends a call that would never return. */
 #define SHIPPED_BUDGET_MS 10000u
+/* The limit under a debugger, whose breakpoints and single steps use the thread's CPU time. */
+#define TRACED_BUDGET_MS 10000u
 
 #ifndef sigev_notify_thread_id
 #define sigev_notify_thread_id _sigev_un._tid
@@ -82,6 +90,7 @@ struct guard_thread {
     struct rf_switch            base;
     const struct rf_plugin_use *use; /* of the running call */
     enum rf_operation           operation;
+    const void                 *in;
     bool                        main;   /* the main thread takes the signals of the process */
     uint32_t                    rights; /* of a fenced call; 0: there are no protection keys */
     void                       *stack;
@@ -90,6 +99,7 @@ struct guard_thread {
     uint8_t                    *memory; /* of rf_guard_memory */
     size_t                      memory_size, block_size;
     struct rf_thread_arena      arena;
+    struct rf_messages         *messages;
     /* The timer counts the thread's processor time, and looks at the thread every RF_SLOW_MS. A call starts it, and it stops
      * when there was no other call since the last look, so that most calls need no system call. */
     timer_t           timer;
@@ -98,10 +108,11 @@ struct guard_thread {
     volatile uint64_t seen;      /* number of the call at the last look */
     volatile uint32_t looks;     /* after the first one at the running call */
     volatile uint32_t budget_ms; /* of the running call */
+    volatile bool     is_traced; /* a debugger was attached during the running call */
     /* How the last call ended. */
-    volatile int       signal;      /* 0: it returned */
-    volatile uintptr_t address;     /* of the memory, or of the instruction */
-    volatile uintptr_t instruction; /* that was running */
+    volatile int       signal;                   /* 0: it returned */
+    volatile uintptr_t address;                  /* of the memory, or of the instruction */
+    char               site[RF_CRASH_SITE_SIZE]; /* of a fault */
     char               reason[RF_REASON_SIZE];
 };
 
@@ -110,6 +121,7 @@ static pthread_key_t    at_exit;
 static int              key = -1;       /* protection key of the memory that plugins may write */
 static bool             expects_faults; /* what a plugin may have changed does not matter */
 static struct sigaction former[N_FAULTS];
+static void (*report_crash)(const char *why, const char *where);
 
 /* NULL: this thread has not called a plugin yet. */
 static struct guard_thread *my_thread(void)
@@ -191,6 +203,10 @@ static bool is_overdue(struct guard_thread *thread)
         }
         return false;
     }
+    if (same && !thread->is_traced && rf_tracer_has_me()) {
+        thread->is_traced = true;
+        thread->budget_ms = TRACED_BUDGET_MS;
+    }
     thread->looks += same;
     return thread->looks * RF_SLOW_MS >= thread->budget_ms;
 }
@@ -219,7 +235,8 @@ static void pass_on(int number, siginfo_t *info, void *context)
         return;
     }
     signal(number, SIG_DFL);
-    if (info->si_code <= 0) { /* sent by a process: an instruction would fault again by itself */
+    /* A faulting instruction runs again by itself. A breakpoint or a rejected system call does not, nor does a process that sent the signal. */
+    if (info->si_code <= 0 || number == SIGTRAP || number == SIGSYS) {
         raise(number);
     }
 }
@@ -230,6 +247,7 @@ void rf_switch_signal(int number, siginfo_t *info, void *context)
     struct guard_thread *thread = my_thread();
     bool                 late = number == SIGNAL_LATE && info->si_code == SI_TIMER;
     int                  saved = errno;
+    rf_crash_site_recover();
     if (late && (thread == NULL || !is_overdue(thread) || is_reported())) {
         errno = saved;
         return;
@@ -237,19 +255,31 @@ void rf_switch_signal(int number, siginfo_t *info, void *context)
     if (thread != NULL && thread->base.inside != 0) {
         thread->signal = late ? SIGXCPU : number;
         thread->address = (uintptr_t)info->si_addr;
-        thread->instruction = rf_switch_instruction(context);
-        if ((late || thread->base.rights != 0 || expects_faults) && rf_switch_leave(context)) {
+        bool is_contained = late || thread->base.rights != 0 || expects_faults;
+        if (is_contained && !late) {
+            rf_crash_site_describe(context, thread->site);
+        }
+        if (is_contained && rf_switch_leave(context)) {
             errno = saved;
             return;
         }
-        rf_quarantine_blame_death(thread->use, thread->operation, describe(thread->signal));
+        rf_quarantine_blame_deaths(&thread->use, 1, thread->operation, describe(thread->signal),
+                                   context);
+        /* These may allocate memory, because the interrupted code is a policy, which holds no lock. */
+        rf_saved_calls_add(thread->use, thread->operation, thread->in, describe(thread->signal));
+        rf_saved_calls_write();
         /* A sanitizer would report a fault of the server. */
         signal(late ? SIGABRT : number, SIG_DFL);
         raise(late ? SIGABRT : number);
         return;
     }
     if (!late && (info->si_code > 0 || info->si_pid == getpid())) { /* else a process has sent it */
-        rf_blame_crash(describe(number));
+        rf_blame_crash(describe(number), context);
+        if (report_crash != NULL) {
+            char site[RF_CRASH_SITE_SIZE];
+            rf_crash_site_describe(context, site);
+            report_crash(describe(number), site);
+        }
     }
     pass_on(late ? SIGABRT : number, info, context);
 }
@@ -262,7 +292,7 @@ static void blame_reported(void)
     if (thread != NULL && thread->base.inside != 0) {
         rf_quarantine_blame_death(thread->use, thread->operation, "a sanitizer's report");
     } else {
-        rf_blame_crash("a sanitizer's report");
+        rf_blame_crash("a sanitizer's report", NULL);
     }
 }
 #endif
@@ -347,6 +377,7 @@ static void free_memory(struct guard_thread *thread)
     unmap_memory(thread->memory, thread->memory_size);
     unmap_memory(thread->arena.memory, RF_ARENA_MAX);
     unmap_memory(thread->arena.books, RF_ARENA_BOOKS_SIZE);
+    unmap_memory(thread->messages, MESSAGES_MAPPED);
     unmap_memory(thread->signal_stack, STACK);
     unmap_memory(thread->stack, STACK);
     rf_mem_free(thread);
@@ -390,6 +421,12 @@ void rf_guard_watch_crashes(void)
     (void)pthread_once(&once, prepare_process);
 }
 
+void rf_guard_report_crashes(void (*report)(const char *why, const char *where))
+{
+    report_crash = report;
+    rf_guard_watch_crashes();
+}
+
 static bool make_timer(struct guard_thread *thread)
 {
     struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGNAL_LATE};
@@ -412,10 +449,12 @@ static struct guard_thread *make_thread(void)
     thread->main = gettid() == getpid();
     thread->stack = map_memory(STACK);
     thread->signal_stack = map_memory(STACK);
+    thread->messages = map_memory(MESSAGES_MAPPED);
     thread->arena.books = map_memory(RF_ARENA_BOOKS_SIZE);
     thread->arena.memory = map_memory(RF_ARENA_MAX); /* only addresses, until a plugin uses it */
     if (thread->stack == NULL || thread->signal_stack == NULL || thread->arena.books == NULL ||
-        thread->arena.memory == NULL || (key > 0 && !leave_rseq()) || !make_timer(thread)) {
+        thread->messages == NULL || thread->arena.memory == NULL || (key > 0 && !leave_rseq()) ||
+        !make_timer(thread)) {
         free_memory(thread);
         return NULL;
     }
@@ -480,12 +519,13 @@ bool rf_guard_is_off(const struct rf_plugin_use *use)
 
 /* The plugin has failed by taking time, and the requests of other tables have waited. It rests, so that three failures do not
  * come in one second. Elsewhere than in a server nobody waits. */
-static void blame_for_time(struct rf_plugin_use *use, enum rf_operation operation, const char *why)
+static void blame_for_time(struct rf_plugin_use *use, enum rf_operation operation, const void *in,
+                           const char *why)
 {
     if (delays_requests(operation) && rf_quarantine_is_open()) {
         atomic_store_explicit(&use->rests_until_ms, now_ms() + REST_MS, memory_order_relaxed);
     }
-    rf_guard_blame(use, operation, why);
+    rf_guard_blame_call(use, operation, in, why);
 }
 
 /* Puts the signal that has ended the call into words. */
@@ -496,31 +536,18 @@ static enum rf_call end_badly(struct guard_thread *thread)
         snprintf(thread->reason, sizeof(thread->reason), "%s of %u ms", describe(SIGXCPU),
                  thread->budget_ms);
     } else {
-        Dl_info   file = {0};
-        uintptr_t instruction = thread->instruction;
-        bool      known = dladdr((void *)instruction, &file) != 0 && file.dli_fbase != NULL;
-        Dl_info   data = {0};
-        bool      global = known && thread->signal == SIGSEGV &&
-                           dladdr((void *)(uintptr_t)thread->address, &data) != 0 &&
-                           data.dli_fbase == file.dli_fbase;
-        /* Plugins are loaded from open files, so only libraries have a name. */
-        const char *name = known ? strrchr(file.dli_fname, '/') : NULL;
-        if (name == NULL || strncmp(file.dli_fname, "/proc/", 6) == 0) {
-            name = "/the plugin";
-        }
-        snprintf(
-            thread->reason, sizeof(thread->reason), "%s with address 0x%llx, at %s0x%llx%s%.64s%s",
-            describe(thread->signal), (unsigned long long)thread->address, known ? "offset " : "",
-            (unsigned long long)(known ? instruction - (uintptr_t)file.dli_fbase : instruction),
-            known ? " of " : "", known ? name + 1 : "",
-            global ? ": it writes to a global or static variable" : "");
+        bool global = thread->signal == SIGSEGV && rf_address_is_in_plugin(thread->address);
+        snprintf(thread->reason, sizeof(thread->reason), "%s with address 0x%llx, %s%s",
+                 describe(thread->signal), (unsigned long long)thread->address, thread->site,
+                 global ? ": it writes to a global or static variable" : "");
     }
     return late ? RF_CALL_TIMEOUT : RF_CALL_TRAPPED;
 }
 
 /* Counts a slow call: the timer has looked at it once more than `looks`, and it began and ended between two looks. At
  * `slow_until_ms`, the plugin's share of the time will have made up for it. */
-static void charge(struct rf_plugin_use *use, enum rf_operation operation, uint32_t looks)
+static void charge(struct rf_plugin_use *use, enum rf_operation operation, const void *in,
+                   uint32_t looks)
 {
     uint64_t now = now_ms();
     uint64_t until_ms = atomic_load_explicit(&use->slow_until_ms, memory_order_relaxed);
@@ -528,7 +555,7 @@ static void charge(struct rf_plugin_use *use, enum rf_operation operation, uint3
     bool slow = until_ms > now + SLOW_AT_ONCE * SLOW_SHARE;
     atomic_store_explicit(&use->slow_until_ms, slow ? now : until_ms, memory_order_relaxed);
     if (slow) {
-        blame_for_time(use, operation, "its calls are repeatedly slow, and delay other tables");
+        blame_for_time(use, operation, in, "its calls are repeatedly slow, and delay other tables");
     }
 }
 
@@ -546,17 +573,21 @@ struct rf_call_end rf_guard_run(const struct rf_plugin_use *use, enum rf_operati
     thread->use = use;
     thread->base.rights = thread->rights;
     thread->operation = operation;
+    thread->in = in;
     thread->call++;
+    thread->is_traced = false;
     thread->looks = 0;
     thread->budget_ms = rf_guard_budget_ms(use, operation);
     if (!thread->ticks) {
         set_timer(thread, RF_SLOW_MS);
     }
     rf_thread_arena_begin(&thread->arena);
+    rf_messages_begin(thread->messages);
     int32_t rc = rf_switch_enter(&thread->base, function, in, out);
     if (thread->main) {
         (void)pthread_sigmask(SIG_SETMASK, &former_mask, NULL);
     }
+    rf_messages_end(use, operation);
     const char *given_up = rf_thread_arena_end(&thread->arena);
     if (thread->signal != 0) {
         return (struct rf_call_end){.how = end_badly(thread), .signal = thread->signal};
@@ -565,7 +596,8 @@ struct rf_call_end rf_guard_run(const struct rf_plugin_use *use, enum rf_operati
         snprintf(thread->reason, sizeof(thread->reason), "%s", given_up);
         return (struct rf_call_end){.how = RF_CALL_TRAPPED};
     }
-    return (struct rf_call_end){.how = RF_CALL_OK, .rc = rc, .looks = thread->looks};
+    return (struct rf_call_end){
+        .how = RF_CALL_OK, .rc = rc, .looks = thread->is_traced ? 0 : thread->looks};
 }
 
 /* The machine lacks something, which is no failure of the plugin. The table does without it for a while, so that not every
@@ -591,13 +623,13 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
             : rf_helpers_run(use, operation, in, out, thread->block_size, thread->reason);
     if (end.how == RF_CALL_OK) {
         if (end.looks != 0 && delays_requests(operation) && !use->is_shipped) {
-            charge(use, operation, end.looks);
+            charge(use, operation, in, end.looks);
         }
         *ret_rc = end.rc;
     } else if (end.how == RF_CALL_TIMEOUT) {
-        blame_for_time(use, operation, thread->reason);
+        blame_for_time(use, operation, in, thread->reason);
     } else if (end.how == RF_CALL_TRAPPED) {
-        rf_guard_blame(use, operation, thread->reason);
+        rf_guard_blame_call(use, operation, in, thread->reason);
     } else {
         rest_without_helper(use, thread->reason);
     }
@@ -612,6 +644,13 @@ void rf_guard_blame(struct rf_plugin_use *use, enum rf_operation operation, cons
     }
     atomic_fetch_add_explicit(&use->failures[operation], 1, memory_order_relaxed);
     rf_quarantine_count(use, operation, why);
+}
+
+void rf_guard_blame_call(struct rf_plugin_use *use, enum rf_operation operation, const void *in,
+                         const char *why)
+{
+    rf_guard_blame(use, operation, why);
+    rf_saved_calls_add(use, operation, in, why);
 }
 
 bool rf_guard_protects(void)

@@ -90,7 +90,7 @@ struct rf_call_end {
     uint32_t     looks;  /* the call has taken at least so many times RF_SLOW_MS */
 };
 
-/* The call alone, in this process and with nothing logged or counted. rf_guard_reason says why it has failed. */
+/* The call alone, in this process and with no failure logged or counted. rf_guard_reason says why it has failed. */
 struct rf_call_end rf_guard_run(const struct rf_plugin_use *use, enum rf_operation operation,
                                 const void *function, const void *in, void *out);
 /* The function of a policy's operation; NULL: the plugin has none. @param ops as in struct rf_plugin_use */
@@ -105,8 +105,14 @@ void *rf_guard_memory(size_t size);
 void rf_guard_forked(void);
 /* Installs the signal handlers, which the first call of a policy does too. They also blame storage engines (blame.h). */
 void rf_guard_watch_crashes(void);
+/* For a process that runs a hook: installs the signal handlers too, and has them call `report` before a crash ends the process.
+ * It gets the signal's name, and the place of the crash (crash_site.h). Thread: before others start. */
+void rf_guard_report_crashes(void (*report)(const char *why, const char *where));
 /* Counts and logs a failure that the caller has found: RF_FAILED, or an answer that breaks a rule. */
 void rf_guard_blame(struct rf_plugin_use *use, enum rf_operation operation, const char *why);
+/* The same for a failure of one call, whose input `in` may be saved for a replay (saved_calls.h). */
+void rf_guard_blame_call(struct rf_plugin_use *use, enum rf_operation operation, const void *in,
+                         const char *why);
 
 /* Is the plugin not called now? It is quarantined, or rests after a failure for which other tables had to wait. */
 bool rf_guard_is_off(const struct rf_plugin_use *use);

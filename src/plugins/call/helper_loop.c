@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "plugins/call/helper_wire.h"
+#include "plugins/call/messages.h"
 #include "plugins/call/variables.h"
 
 /* The normal size of the buffer for incoming requests; a larger one shrinks again after its call. */
@@ -27,6 +28,24 @@ struct inbox {
     struct input *writable;
     struct input *read_only; /* the plugin's view */
 };
+
+/* The debug messages of the running call, each with a NUL. */
+static struct {
+    char   text[RF_MESSAGES_SIZE];
+    size_t size;
+} messages;
+
+static void keep_message(const struct rf_plugin_use *use, enum rf_operation operation,
+                         const char *text)
+{
+    size_t size = strlen(text) + 1;
+    (void)use;
+    (void)operation;
+    if (messages.size <= sizeof(messages.text) - size) {
+        memcpy(messages.text + messages.size, text, size);
+        messages.size += size;
+    }
+}
 
 static void *map(const struct inbox *inbox, void *before, size_t size, int rights)
 {
@@ -79,6 +98,8 @@ static bool answer(const struct inbox *inbox)
     memcpy(inbox->writable->use.options, bytes + request->options_at, request->options_size);
     memcpy(out, bytes + request->out_at, request->out_size);
     const void *in = request->in_at == 0 ? (const void *)use->options : bytes + request->in_at;
+    messages.size = 0;
+    rf_messages_listen(request->wants_messages != 0 ? keep_message : NULL);
 
     struct rf_helper_reply reply = {
         .end = rf_guard_run(use, operation, rf_guard_function(use->ops, operation), in, out)};
@@ -87,9 +108,11 @@ static bool answer(const struct inbox *inbox)
     } else {
         snprintf(reply.reason, sizeof(reply.reason), "%s", rf_guard_reason());
     }
+    reply.messages_size = messages.size;
     memcpy(out - sizeof(reply), &reply, sizeof(reply));
     return rf_helper_send(STDOUT_FILENO, out - sizeof(reply), sizeof(reply) + reply.size, NULL,
-                          NULL);
+                          NULL) &&
+           rf_helper_send(STDOUT_FILENO, messages.text, messages.size, NULL, NULL);
 }
 
 int rf_helper_refuse(const char *why)

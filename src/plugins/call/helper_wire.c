@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "plugins/call/arena.h"
+#include "plugins/call/messages.h"
 
 #define ALIGNMENT 16u
 
@@ -132,7 +133,8 @@ bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *
     struct rf_helper_request head = {
         .operation = operation,
         .options_size = rf_helper_trim(rf_slice(use->options, sizeof(use->options))),
-        .answer_size = answer.size};
+        .answer_size = answer.size,
+        .wants_messages = rf_messages_are_wanted()};
     rf_buf_clear(request);
     rf_buf_append(request, &head, sizeof(head));
     head.options_at = put(&packer, use->options, head.options_size);
@@ -152,6 +154,37 @@ bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *
     }
     rf_buf_fini(&packer.pointers);
     return is_whole;
+}
+
+static bool fits(uint64_t at, uint64_t part_size, size_t size)
+{
+    return at >= sizeof(struct rf_helper_request) && at % sizeof(uint64_t) == 0 && at <= size &&
+           part_size <= size - at;
+}
+
+bool rf_helper_request_is_valid(const struct rf_helper_request *request, size_t size)
+{
+    uint64_t operation = request->operation;
+    size_t   in_size = operation == RF_OP_PICK    ? sizeof(struct rf_compaction_in)
+                       : operation == RF_OP_PLACE ? sizeof(struct rf_placement_in)
+                                                  : sizeof(struct rf_conflict_in);
+    if (request->size != size || operation >= RF_OPERATIONS || operation == RF_OP_STORAGE ||
+        request->options_size > RF_OPTIONS_SIZE ||
+        !fits(request->options_at, request->options_size, size) ||
+        (operation != RF_OP_CHECK && !fits(request->in_at, in_size, size)) ||
+        request->n_pointers > size ||
+        !fits(request->pointers_at, request->n_pointers * sizeof(struct rf_helper_pointer), size)) {
+        return false;
+    }
+    const struct rf_helper_pointer *pointers =
+        (const void *)((const uint8_t *)request + request->pointers_at);
+    for (uint64_t i = 0; i < request->n_pointers; i++) {
+        if (!fits(pointers[i].at, sizeof(uintptr_t), request->pointers_at) ||
+            pointers[i].base >= RF_BASES) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void rf_helper_request_unpack(struct rf_helper_request *request, const void *view,

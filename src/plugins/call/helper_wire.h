@@ -9,7 +9,7 @@
 
 /* The protocol version, passed as the first argument of ringfort-plugin-host. An upgrade may replace that program while a node runs, so
  * change the number whenever the structs below change, or the ABI structs that a request contains. */
-#define RF_HELPER_PROTOCOL "policy-1"
+#define RF_HELPER_PROTOCOL "policy-2"
 
 /* Pointers in a request are sent as offsets from one of these bases, because only the helper knows their addresses. */
 enum rf_helper_base { RF_BASE_REQUEST, RF_BASE_ANSWER, RF_BASE_OPTIONS, RF_BASE_ARENA, RF_BASES };
@@ -30,12 +30,14 @@ struct rf_helper_request {
     uint64_t out_at, out_size;
     uint64_t answer_size;
     uint64_t pointers_at, n_pointers;
+    uint64_t wants_messages; /* 1: the reply is to contain the plugin's debug messages */
 };
 
 /* The header of a reply. */
 struct rf_helper_reply {
     struct rf_call_end end;
     uint64_t size; /* the size of the result memory that follows, without trailing zero bytes */
+    uint64_t messages_size; /* the size of the debug messages after that, each with a NUL */
     char     reason[RF_REASON_SIZE];
 };
 
@@ -44,6 +46,9 @@ struct rf_helper_reply {
 RF_CHECKED bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *use,
                                        enum rf_operation operation, const void *in,
                                        struct rf_slice answer);
+/* For a request from a file: returns whether its parts and its pointers lie within its `size` bytes. The sizes inside the input struct are not
+ * checked. */
+RF_CHECKED bool rf_helper_request_is_valid(const struct rf_helper_request *request, size_t size);
 /* Converts the offsets in a request's pointers into addresses.
  * @param view the address at which the plugin sees the request */
 void rf_helper_request_unpack(struct rf_helper_request *request, const void *view,

@@ -13,7 +13,9 @@
 
 #include "base/log.h"
 #include "plugins/call/helper_wire.h"
+#include "plugins/call/messages.h"
 #include "plugins/call/spawn.h"
+#include "plugins/call/tracer.h"
 
 #define IDLE_MAX 256u           /* the most idle helpers kept per plugin */
 #define REQUEST_KEPT (1u << 20) /* a larger request buffer is freed after its call */
@@ -29,6 +31,7 @@ struct helper {
     int           requests, replies;
     int           processor; /* the CPU to which the helper is pinned, or -1 */
     struct rf_buf request;
+    char          messages[RF_MESSAGES_SIZE + 1]; /* of the last reply */
 };
 
 struct rf_helpers {
@@ -47,13 +50,17 @@ struct wait {
 };
 
 /* Returns false if the helper has stalled or exceeded its CPU time limit. Stalls are measured in checks rather than elapsed time, so that a pause of the
- * whole machine does not get a helper killed. */
+ * whole machine does not get a helper killed. A helper under a debugger may take any time. */
 static bool is_working(struct wait *wait)
 {
     clockid_t       clock = 0;
     struct timespec used;
     if (clock_getcpuclockid(wait->pid, &clock) != 0 || clock_gettime(clock, &used) != 0) {
         return false;
+    }
+    if (rf_tracer_has_process(wait->pid)) {
+        wait->first_ns = wait->still_ms = 0;
+        return true;
     }
     uint64_t used_ns = (uint64_t)used.tv_sec * 1000000000 + (uint64_t)used.tv_nsec;
     wait->still_ms = used_ns == wait->last_ns ? wait->still_ms + LOOK_MS : 0;
@@ -70,15 +77,19 @@ static bool wait_for(void *user, int pipe, short events)
 }
 
 /* A plugin may have corrupted its helper, so every part of a reply is validated. Returns false if there is no valid reply. */
-static bool receive_reply(const struct helper *helper, struct wait *wait, void *answer,
+static bool receive_reply(struct helper *helper, struct wait *wait, void *answer,
                           size_t answer_size, struct rf_helper_reply *reply)
 {
     if (!rf_helper_receive(helper->replies, reply, sizeof(*reply), wait_for, wait) ||
-        (uint32_t)reply->end.how > RF_CALL_OFF || reply->size > answer_size) {
+        (uint32_t)reply->end.how > RF_CALL_OFF || reply->size > answer_size ||
+        reply->messages_size > RF_MESSAGES_SIZE) {
         return false;
     }
     reply->reason[sizeof(reply->reason) - 1] = 0;
-    return rf_helper_receive(helper->replies, answer, reply->size, wait_for, wait);
+    helper->messages[reply->messages_size] = 0;
+    return rf_helper_receive(helper->replies, answer, reply->size, wait_for, wait) &&
+           rf_helper_receive(helper->replies, helper->messages, reply->messages_size, wait_for,
+                             wait);
 }
 
 /* ---- Processes ---------------------------------------------------------------------------- */
@@ -292,6 +303,9 @@ struct rf_call_end rf_helpers_run(const struct rf_plugin_use *use, enum rf_opera
             /* Other tables may have waited for seconds, so the plugin is suspended for a while, as after an endless loop. */
             return (struct rf_call_end){.how = RF_CALL_TIMEOUT};
         }
+    }
+    for (size_t at = 0; at < reply.messages_size; at += strlen(helper->messages + at) + 1) {
+        rf_messages_emit(use, operation, helper->messages + at);
     }
     if (reply.end.how != RF_CALL_OK) {
         memcpy(ret_reason, reply.reason, RF_REASON_SIZE);

@@ -49,7 +49,7 @@ struct rf_result rf_placement_place(struct rf_plugin_use *use, struct rf_placeme
     }
     const char *fault = find_fault(in, replicas);
     if (fault != NULL) {
-        rf_guard_blame(use, RF_OP_PLACE, fault);
+        rf_guard_blame_call(use, RF_OP_PLACE, in, fault);
         return rf_result(RF_PLUGIN_REFUSED);
     }
     memcpy(ret_replicas, replicas, table_size);

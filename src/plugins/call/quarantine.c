@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "plugins/call/crash_site.h"
 
 #define FAULTS_MAX 64u
 #define FAILURES_MAX 3u
@@ -257,7 +258,7 @@ void rf_quarantine_count(struct rf_plugin_use *use, enum rf_operation operation,
 }
 
 void rf_quarantine_blame_deaths(const struct rf_plugin_use *const *uses, uint32_t n,
-                                enum rf_operation operation, const char *why)
+                                enum rf_operation operation, const char *why, const void *context)
 {
     /* Not on the stack, which may be a small one for signals. Of two threads that crash, the second one waits for the end. */
     static struct state       copy;
@@ -274,11 +275,16 @@ void rf_quarantine_blame_deaths(const struct rf_plugin_use *const *uses, uint32_
         }
         (void)write_file(&copy);
         /* After the file, since the log's functions are not made for signal handlers. */
+        char site[RF_CRASH_SITE_SIZE] = "unknown";
+        if (context != NULL) {
+            rf_crash_site_describe(context, site);
+        }
         for (uint32_t i = 0; i < n; i++) {
-            rf_log(RF_LOG_ERROR, "plugin_crashed",
-                   "plugin=%s table=%s operation=%s why=\"%s\" text=\"the plugin runs inside this "
-                   "process, which ends now; the next start leaves the plugin disabled\"",
-                   uses[i]->plugin, uses[i]->table, rf_operation_name(operation), why);
+            rf_log(
+                RF_LOG_ERROR, "plugin_crashed",
+                "plugin=%s table=%s operation=%s why=\"%s\" where=\"%s\" text=\"the plugin runs "
+                "inside this process, which ends now; the next start leaves the plugin disabled\"",
+                uses[i]->plugin, uses[i]->table, rf_operation_name(operation), why, site);
         }
     }
 }
@@ -286,7 +292,7 @@ void rf_quarantine_blame_deaths(const struct rf_plugin_use *const *uses, uint32_
 void rf_quarantine_blame_death(const struct rf_plugin_use *use, enum rf_operation operation,
                                const char *why)
 {
-    rf_quarantine_blame_deaths(&use, 1, operation, why);
+    rf_quarantine_blame_deaths(&use, 1, operation, why, NULL);
 }
 
 void rf_quarantine_switch_off(struct rf_plugin_use *use, enum rf_operation operation,

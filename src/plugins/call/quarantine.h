@@ -43,9 +43,10 @@ void rf_quarantine_count(struct rf_plugin_use *use, enum rf_operation operation,
 /* For a signal handler: a plugin is about to end the process. Writes the file, and logs it. Blocks. */
 void rf_quarantine_blame_death(const struct rf_plugin_use *use, enum rf_operation operation,
                                const char *why);
-/* The same for several plugins, of which any may be the cause. */
+/* The same for several plugins, of which any may be the cause.
+ * @param context the handler's third argument, from which the log gets the place of the crash; may be NULL */
 void rf_quarantine_blame_deaths(const struct rf_plugin_use *const *uses, uint32_t n,
-                                enum rf_operation operation, const char *why);
+                                enum rf_operation operation, const char *why, const void *context);
 /* Switches the plugin off now, unless it is off. */
 void rf_quarantine_switch_off(struct rf_plugin_use *use, enum rf_operation operation,
                               const char *why);

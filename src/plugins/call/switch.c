@@ -12,18 +12,22 @@ int                        rf_switch_keys;
 /* rf_switch_enter saves the registers that belong to the caller, changes the stack and takes the rights away.
  * rf_switch_back is reached by an ordinary return and by a call that was ended. The function may have changed every
  * register, so the address of the switch comes from thread-local storage.
- * wrpkru needs ecx = edx = 0. */
+ * wrpkru needs ecx = edx = 0. The .cfi lines let debuggers follow the stack from the function back to the caller. */
 __asm__(
     ".text\n"
     ".globl rf_switch_enter\n"
     ".type rf_switch_enter,@function\n"
     "rf_switch_enter:\n"
-    "  push %rbp\n  push %rbx\n  push %r12\n  push %r13\n  push %r14\n  push %r15\n"
+    "  .cfi_startproc\n"
+    "  .irp name, rbp, rbx, r12, r13, r14, r15\n"
+    "  push %\\name\n  .cfi_adjust_cfa_offset 8\n  .cfi_rel_offset %\\name, 0\n"
+    "  .endr\n"
     "  mov %rdi, %rbx\n"
     "  mov %rsi, %r11\n"
     "  mov %rdx, %rdi\n"
     "  mov %rcx, %rsi\n"
     "  mov %rsp, (%rbx)\n"
+    "  .cfi_escape 0x0f, 5, 0x73, 0, 0x06, 0x23, 56\n" /* the frame's address is *rbx + 56 */
     "  mov 8(%rbx), %rsp\n"
     "  movl $1, 20(%rbx)\n"
     "  mov 16(%rbx), %eax\n"
@@ -47,9 +51,13 @@ __asm__(
     "  mov %r11d, %eax\n"
     "2: movl $0, 20(%rbx)\n"
     "  mov (%rbx), %rsp\n"
+    "  .cfi_def_cfa %rsp, 56\n"
     "  cld\n"
-    "  pop %r15\n  pop %r14\n  pop %r13\n  pop %r12\n  pop %rbx\n  pop %rbp\n"
+    "  .irp name, r15, r14, r13, r12, rbx, rbp\n"
+    "  pop %\\name\n  .cfi_adjust_cfa_offset -8\n  .cfi_restore %\\name\n"
+    "  .endr\n"
     "  ret\n"
+    "  .cfi_endproc\n"
     ".size rf_switch_enter, .-rf_switch_enter\n"
     /* The kernel starts handlers with the rights of a new process, which has none on the signal stack. */
     ".globl rf_switch_handler\n"
@@ -82,6 +90,11 @@ uintptr_t rf_switch_instruction(const void *context)
     return (uintptr_t)((const ucontext_t *)context)->uc_mcontext.gregs[REG_RIP];
 }
 
+RF_GUARDED uintptr_t rf_switch_return_address(const void *context)
+{
+    return *(const uintptr_t *)((const ucontext_t *)context)->uc_mcontext.gregs[REG_RSP];
+}
+
 #elif defined(__aarch64__)
 
 /* As on x86-64, without rights. `hint 34` marks a target of calls, for processors that check branches. */
@@ -90,8 +103,11 @@ __asm__(".text\n"
         ".globl rf_switch_enter\n"
         ".type rf_switch_enter,%function\n"
         "rf_switch_enter:\n"
+        "  .cfi_startproc\n"
         "  hint 34\n"
         "  stp x29, x30, [sp, -176]!\n"
+        "  mov x29, sp\n"
+        "  .cfi_def_cfa x29, 176\n  .cfi_offset x29, -176\n  .cfi_offset x30, -168\n"
         "  stp x19, x20, [sp, 16]\n  stp x21, x22, [sp, 32]\n  stp x23, x24, [sp, 48]\n"
         "  stp x25, x26, [sp, 64]\n  stp x27, x28, [sp, 80]\n"
         "  stp d8, d9, [sp, 96]\n  stp d10, d11, [sp, 112]\n"
@@ -128,7 +144,9 @@ __asm__(".text\n"
         "  ldp d8, d9, [sp, 96]\n  ldp d10, d11, [sp, 112]\n"
         "  ldp d12, d13, [sp, 128]\n  ldp d14, d15, [sp, 144]\n"
         "  ldp x29, x30, [sp], 176\n"
+        "  .cfi_def_cfa sp, 0\n  .cfi_restore x29\n  .cfi_restore x30\n"
         "  ret\n"
+        "  .cfi_endproc\n"
         ".size rf_switch_enter, .-rf_switch_enter\n");
 
 bool rf_switch_leave(void *context)
@@ -143,6 +161,11 @@ bool rf_switch_leave(void *context)
 uintptr_t rf_switch_instruction(const void *context)
 {
     return (uintptr_t)((const ucontext_t *)context)->uc_mcontext.pc;
+}
+
+uintptr_t rf_switch_return_address(const void *context)
+{
+    return (uintptr_t)((const ucontext_t *)context)->uc_mcontext.regs[30];
 }
 
 #else
@@ -177,6 +200,12 @@ bool rf_switch_leave(void *context)
 }
 
 uintptr_t rf_switch_instruction(const void *context)
+{
+    (void)context;
+    return 0;
+}
+
+uintptr_t rf_switch_return_address(const void *context)
 {
     (void)context;
     return 0;

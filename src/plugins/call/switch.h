@@ -38,6 +38,8 @@ bool rf_switch_leave(void *context);
 _Noreturn void rf_switch_back(void);
 /* The address of the instruction that the signal has interrupted; 0: not known. */
 uintptr_t rf_switch_instruction(const void *context);
+/* The return address of a function that the signal has interrupted at its first instruction; 0: not known. It may read the stack. */
+uintptr_t rf_switch_return_address(const void *context);
 /* The handler to install for signals that may come during a call. It makes all memory accessible, since the signal
  * stack belongs to the plugin, and calls rf_switch_signal. */
 void rf_switch_handler(int number, siginfo_t *info, void *context);

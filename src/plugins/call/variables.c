@@ -8,13 +8,18 @@
 
 #include "base/assert.h"
 
-/* A dl_iterate_phdr callback that makes the plugin's writable segments read-only.
- * @param base the plugin's load address */
-static int close_variables(struct dl_phdr_info *file, size_t size, void *base)
+struct change {
+    char *base; /* the plugin's load address */
+    int   rights;
+};
+
+/* A dl_iterate_phdr callback that changes the permissions of the plugin's writable segments. */
+static int protect_segments(struct dl_phdr_info *file, size_t size, void *user)
 {
-    size_t page_size = (size_t)sysconf(_SC_PAGESIZE);
+    const struct change *change = user;
+    size_t               page_size = (size_t)sysconf(_SC_PAGESIZE);
     (void)size;
-    if (file->dlpi_addr != (uintptr_t)base) {
+    if (file->dlpi_addr != (uintptr_t)change->base) {
         return 0;
     }
     for (uint32_t i = 0; i < file->dlpi_phnum; i++) {
@@ -22,16 +27,26 @@ static int close_variables(struct dl_phdr_info *file, size_t size, void *base)
         size_t start = part->p_vaddr / page_size * page_size;
         size_t end = part->p_vaddr + part->p_memsz;
         if (part->p_type == PT_LOAD && (part->p_flags & PF_W) != 0) {
-            rf_assert(mprotect((char *)base + start, end - start, PROT_READ) == 0);
+            rf_assert(mprotect(change->base + start, end - start, change->rights) == 0);
         }
     }
     return 1;
 }
 
-void rf_variables_close(const void *address)
+static void protect(const void *address, int rights)
 {
     Dl_info file = {0};
     if (dladdr(address, &file) != 0) {
-        (void)dl_iterate_phdr(close_variables, file.dli_fbase);
+        (void)dl_iterate_phdr(protect_segments, &(struct change){file.dli_fbase, rights});
     }
+}
+
+void rf_variables_close(const void *address)
+{
+    protect(address, PROT_READ);
+}
+
+void rf_variables_open(const void *address)
+{
+    protect(address, PROT_READ | PROT_WRITE);
 }

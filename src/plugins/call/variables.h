@@ -4,9 +4,10 @@
 #ifndef RF_PLUGINS_CALL_VARIABLES_H
 #define RF_PLUGINS_CALL_VARIABLES_H
 
-/* Makes the plugin's variables read-only for the rest of the process. The process must end with _exit, because unloading the plugin would
- * write to them.
+/* Makes the plugin's variables read-only. Unloading the plugin writes to them, so the process must end with _exit, or call
+ * rf_variables_open before.
  * @param address any address inside the plugin's shared object */
 void rf_variables_close(const void *address);
+void rf_variables_open(const void *address);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "cli/plugin_check/storage/cases.h"
 #include "cli/plugin_check/storage/intercept.h"
+#include "plugins/call/tracer.h"
 
 /* The values that identify a saved test case: its number and its seed. */
 enum { DRAW_NUMBER, DRAW_SEED_HIGH, DRAW_SEED_LOW, N_DRAWS };
@@ -220,7 +221,9 @@ enum rf_check_verdict rf_check_storage(const char *name, struct rf_check_loader 
         return verdict;
     }
     rf_trial_begin(&trial, options->seed, 0);
-    if (rf_trial_run(&trial, note_capabilities)) {
+    /* A debugger follows only the first child process, so that one must run the replayed case. */
+    bool is_debugged = options->replay != NULL && rf_tracer_has_me();
+    if (is_debugged || rf_trial_run(&trial, note_capabilities)) {
         bool good = options->replay != NULL ? replay(&trial, name, options->replay)
                                             : check_all(&trial, name, options);
         verdict = good ? RF_CHECK_PASSED : RF_CHECK_FAILED;

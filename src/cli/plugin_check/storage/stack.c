@@ -4,11 +4,11 @@
 #include <dlfcn.h>
 #include <execinfo.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
+
+#include "cli/plugin_check/source.h"
 
 #define TRACED 32
 
@@ -62,37 +62,15 @@ void rf_stack_catch(struct rf_stack *stack)
     }
 }
 
-/* Writes the source location of an address as "function at FILE:LINE", using addr2line. The text is empty if it is unknown. */
-static void find_source(const char *file, const char *address, char ret_text[256])
-{
-    const char                *words[] = {"addr2line", "-fpsC", "-e", file, address, NULL};
-    posix_spawn_file_actions_t actions;
-    FILE                      *output = tmpfile();
-    pid_t                      child = 0;
-    ret_text[0] = 0;
-    if (output == NULL) {
-        return;
-    }
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, fileno(output), STDOUT_FILENO);
-    if (posix_spawnp(&child, words[0], &actions, NULL, (char *const *)words, environ) == 0 &&
-        waitpid(child, NULL, 0) == child && fseek(output, 0, SEEK_SET) == 0 &&
-        fgets(ret_text, 256, output) != NULL) {
-        ret_text[ret_text[0] == '?' ? 0 : strcspn(ret_text, "\n")] = 0;
-    }
-    posix_spawn_file_actions_destroy(&actions);
-    (void)fclose(output);
-}
-
 void rf_stack_print(const struct rf_stack *stack, const char *plugin_path)
 {
     for (int i = 0; i < stack->n && i < RF_STACK_FRAMES; i++) {
-        char file[256], address[24], source[256];
+        char file[256], address[24], source[RF_SOURCE_SIZE];
         /* Limit the length, because the engine may have overwritten the NUL. */
         snprintf(file, sizeof(file), "%.255s", stack->frames[i].file);
         snprintf(address, sizeof(address), "0x%zx", (size_t)stack->frames[i].offset);
         const char *path = file[0] == 0 ? plugin_path : file;
-        find_source(path, address, source);
+        rf_source_find(path, stack->frames[i].offset, source);
         printf("%s  #%d %s+%s %s\n", i == 0 ? "The stack, without the frames of the check:\n" : "",
                i, basename(path), address, source);
     }

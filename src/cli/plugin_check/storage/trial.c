@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "cli/plugin_check/storage/intercept.h"
+#include "plugins/call/tracer.h"
 
 #define PATIENCE_S 30u
 #define DAMAGED_PATIENCE_S 2u
@@ -214,7 +215,8 @@ static bool await_child(struct rf_trial *trial, pid_t child)
             ended.si_pid != 0) {
             return true;
         }
-        idle_s = progress == trial->found->progress ? idle_s + 1 : 0;
+        bool is_idle = progress == trial->found->progress && !rf_tracer_has_process(child);
+        idle_s = is_idle ? idle_s + 1 : 0;
     }
     return false;
 }
