@@ -211,7 +211,7 @@ bool rf_case_load(struct rf_case *one, const char *path, const char *plugin)
     char  name[64] = "";
     FILE *file = fopen(path, "re");
     if (file == NULL) {
-        rf_notice("cannot read %s: %s", path, strerror(errno));
+        rf_notice("%s is not a test case for %s: %s", path, plugin, strerror(errno));
         return false;
     }
     bool good = fscanf(file, "ringfort case 1 %63s %" SCNu32 " %" SCNu32, name, &one->property,

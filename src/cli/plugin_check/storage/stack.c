@@ -2,11 +2,11 @@
 #include "cli/plugin_check/storage/stack.h"
 
 #include <dlfcn.h>
-#include <execinfo.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include <unwind.h>
 
 #include "cli/plugin_check/source.h"
 
@@ -14,31 +14,41 @@
 
 static struct rf_stack *noted;
 
-/* The signal handler that records the stack. It omits this program's frames, and the
- * signal return frame, which is the first one outside the program. */
-static void on_crash(int number, siginfo_t *info, void *context)
+struct walk {
+    int  n_frames, n_outside, n_kept;
+    bool has_own; /* a frame of this program has been seen; a sanitizer's frames come before it */
+};
+
+/* Records one frame at once, because the unwinder itself crashes when it reaches a part of the stack that the engine has overwritten. It omits
+ * this program's frames, and the signal return frame, which is the first one outside the program. */
+static _Unwind_Reason_Code record_frame(struct _Unwind_Context *context, void *user)
 {
-    (void)info;
-    (void)context;
-    void   *addresses[TRACED];
-    int     n = backtrace(addresses, TRACED), n_outside = 0;
-    Dl_info own = {0}, found = {0};
+    struct walk *walk = user;
+    uintptr_t    address = _Unwind_GetIP(context);
+    Dl_info      own = {0}, found = {0};
     (void)dladdr((const void *)&noted, &own);
-    for (int i = 0, kept = 0, has_own = 0; i < n && kept < RF_STACK_FRAMES; i++) {
-        int is_known = dladdr(addresses[i], &found) != 0,
-            is_own = is_known && found.dli_fbase == own.dli_fbase;
-        has_own |= is_own; /* skip sanitizer frames, which come before this handler's frame */
-        if (!has_own || is_own || ++n_outside == 1 || !is_known) {
-            continue;
-        }
-        struct rf_stack_frame *frame = &noted->frames[kept];
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): the unwinder returns addresses as integers */
+    bool is_known = dladdr((const void *)address, &found) != 0;
+    bool is_own = is_known && found.dli_fbase == own.dli_fbase;
+    walk->has_own |= is_own;
+    if (walk->has_own && !is_own && ++walk->n_outside != 1 && is_known) {
+        struct rf_stack_frame *frame = &noted->frames[walk->n_kept];
         /* A path in /proc belongs to the plugin, which is loaded through a file descriptor. Return addresses point after the call
          * instruction, so 1 is subtracted from them. */
         snprintf(frame->file, sizeof(frame->file), "%s",
                  strncmp(found.dli_fname, "/proc/", 6) == 0 ? "" : found.dli_fname);
-        frame->offset = (uintptr_t)addresses[i] - (uintptr_t)found.dli_fbase - (n_outside != 2);
-        noted->n = ++kept;
+        frame->offset = address - (uintptr_t)found.dli_fbase - (walk->n_outside != 2);
+        noted->n = ++walk->n_kept;
     }
+    return ++walk->n_frames == TRACED || walk->n_kept == RF_STACK_FRAMES ? _URC_END_OF_STACK
+                                                                         : _URC_NO_REASON;
+}
+
+static void on_crash(int number, siginfo_t *info, void *context)
+{
+    (void)info;
+    (void)context;
+    (void)_Unwind_Backtrace(record_frame, &(struct walk){0});
     (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
@@ -50,9 +60,6 @@ void rf_stack_catch(struct rf_stack *stack)
     struct sigaction action = {.sa_sigaction = on_crash,
                                .sa_flags =
                                    (int)(SA_SIGINFO | SA_RESETHAND | SA_NODEFER | SA_ONSTACK)};
-    void            *first = NULL;
-    /* Call backtrace once now, because its first call loads a library, which is unsafe in a signal handler. */
-    (void)backtrace(&first, 1);
     noted = stack;
     /* Use a separate signal stack, because the plugin guard's stack has a memory protection key that this handler may not access. */
     static char room[256 * 1024];
