@@ -52,6 +52,14 @@ def test_minor_1_hides_updates():
     assert "undeclared" in done.stderr
 
 
+def test_debug_messages_need_no_new_server(tmp_path):
+    """The arena of a server up to 0.4.0 has 32 bytes, without the function `debug`."""
+    subprocess.run(["gcc", "-std=c11", "-pedantic", *STRICT, "-o", tmp_path / "old", "-x", "c", "-"], text=True, check=True, input="""
+        #include <ringfort/plugin.h>
+        int main(void) { volatile struct rf_call_arena arena = {.size = 32}; rf_debug(&arena, "ignored"); }""")
+    subprocess.run([tmp_path / "old"], check=True)
+
+
 def test_header_includes_only_the_standard_library():
     """C4: the plugin header includes only headers of the C standard library."""
     text = (ROOT / "include/ringfort/plugin.h").read_text()

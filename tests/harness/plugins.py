@@ -1,10 +1,11 @@
 """Nodes with plugins that the test has built or taken away."""
+import re
 import shutil
 import subprocess
 
 import pytest
 
-from harness.cluster import BIN, ROOT
+from harness.cluster import BIN, ROOT, free_ports
 from harness.edge import one_node
 
 PLUGINS = BIN.parent / "lib/ringfort/plugins"
@@ -102,3 +103,34 @@ def run(*words, cwd, code=0, **more):
     done = subprocess.run([str(word) for word in words], cwd=cwd, text=True, capture_output=True, timeout=300, **more)
     assert done.returncode == code, (words, done.returncode, done.stdout[-3000:], done.stderr[-3000:])
     return done.stdout
+
+
+def compile_plugin(plugin, source):
+    """Builds a plugin with debug information, from a source file that it writes next to it."""
+    plugin.with_suffix(".c").write_text(source)
+    run("gcc", "-g", "-shared", "-fPIC", f"-I{ROOT}/include", "-o", plugin, plugin.with_suffix(".c"), cwd=plugin.parent)
+    return plugin
+
+
+def follow_guide(guide, folder, env, cluster="cluster"):
+    """Runs the commands of a page in one shell. Each block of commands must print the lines that the page shows, where `…` matches any text.
+    `cluster` is the directory of the page's development cluster, relative to `folder`."""
+    blocks = re.findall(r"^```(\w+)\n(.*?)^```", guide, re.S | re.M)
+    commands = [text for kind, text in blocks if kind == "sh"]
+    env = {**env, "RINGFORT_DEV_DIR": str(folder / cluster)}
+    # Other clusters of this machine may use the usual ports.
+    script = f"""ringfort() {{ if [ "$1 $2" = "dev up" ]; then set -- "$@" --port {free_ports(8)}; fi; command ringfort "$@"; }}\n"""
+    for number, text in enumerate(commands):
+        script += f"{text}echo; echo '== end {number}'\n"
+    try:
+        done = subprocess.run(["bash", "-uc", script], cwd=folder, env=env, text=True, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, timeout=600)
+    finally:
+        subprocess.run(["ringfort", "dev", "down"], env=env, capture_output=True, check=False)
+    outputs = re.split(r"^== end \d+\n", done.stdout, flags=re.M)
+    assert len(outputs) == len(commands) + 1, done.stdout
+    shown = -1
+    for kind, text in blocks:
+        shown += kind == "sh"
+        for line in text.splitlines() if kind == "text" else ():
+            assert re.search(re.escape(line).replace("…", ".+"), outputs[shown]), f"no '{line}' in:\n{outputs[shown]}"

@@ -78,7 +78,7 @@ def soak(name: str, arguments: str, tools: tuple[str, ...] = ()) -> Step:
 
 LINTERS = ("clang", "rust", "go", "linters", "ruff", "eslint")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "schemathesis", "moto", "openapi-python-client",
-                 "openapi-typescript", "jq", "sphinx")
+                 "openapi-typescript", "jq", "sphinx", "gdb", "perf")
 IMAGE, CHART, ELSEWHERE = (f"tests/packages/test_{name}.py" for name in ("image", "chart", "elsewhere"))
 FAULTY_PLUGINS = "bad_plugins quarantine"
 KUBERNETES, AARCH64 = "tests/packages/test_kubernetes.py", "tests/packages/test_aarch64.py"

@@ -14,7 +14,7 @@ import timeit
 import pytest
 from harness.cluster import BIN, free_ports, until
 from harness.manual import dead_links, read
-from harness.plugins import run
+from harness.plugins import follow_guide, run
 
 ROOT = pathlib.Path(__file__).parents[3]
 LIB = BIN.parent / "lib/ringfort"
@@ -233,24 +233,6 @@ def test_installed_documents(installed):
 def test_tutorial(page, installed, tmp_path):
     """C10: the commands of these pages work from an installed tree in another folder, and print what the pages show."""
     guide = read("plugins/tutorial.md") if page == "tutorial" else read("plugins/policies.md", page.capitalize())
-    blocks = re.findall(r"^```(\w+)\n(.*?)^```", guide, re.S | re.M)
-    commands = [text for kind, text in blocks if kind == "sh"]
-    env = {**installed[1], "RINGFORT_DEV_DIR": str(tmp_path / "cluster")}
-    # Other clusters of this machine may use the usual ports.
-    script = f"""ringfort() {{ if [ "$1 $2" = "dev up" ]; then set -- "$@" --port {free_ports(8)}; fi; command ringfort "$@"; }}\n"""
-    for number, text in enumerate(commands):
-        script += f"{text}echo; echo '== end {number}'\n"
-    try:
-        done = subprocess.run(["bash", "-uc", script], cwd=tmp_path, env=env, text=True, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, timeout=600)
-    finally:
-        subprocess.run(["ringfort", "dev", "down"], env=env, capture_output=True, check=False)
-    outputs = re.split(r"^== end \d+\n", done.stdout, flags=re.M)
-    assert len(outputs) == len(commands) + 1, done.stdout
-    shown = -1
-    for kind, text in blocks:
-        shown += kind == "sh"
-        for line in text.splitlines() if kind == "text" else ():
-            assert re.search(re.escape(line).replace("…", ".+"), outputs[shown]), f"no '{line}' in:\n{outputs[shown]}"
-        if kind == "c":
-            assert text in (tmp_path / "my-merge/my_merge.c").read_text()
+    follow_guide(guide, tmp_path, installed[1])
+    for text in re.findall(r"^```c\n(.*?)^```", guide, re.S | re.M):
+        assert text in (tmp_path / "my-merge/my_merge.c").read_text()

@@ -136,6 +136,19 @@ def test_library(suffix, compiler, world, tmp_path):
         assert answer.status_code == 422 and "invalid utf-8" in answer.text
 
 
+@pytest.mark.needs("c++", "rust")
+@pytest.mark.parametrize("language, suffix", [("c", "cpp"), ("cpp", "cpp"), ("rust", "rs")])
+def test_messages_and_source_lines(language, suffix, tmp_path):
+    """With the template's own build settings, the check shows the messages of the failing case, and the line of a crash in memcpy."""
+    source = (ROOT / f"tests/plugins/languages/talkative.{suffix}").read_text()
+    line = source[:source.index("// crashes")].count("\n") + 1
+    plugin = build(tmp_path, "conflict", "talkative", language, source)
+    report, verbose = (run(BIN / "ringfort", "plugin", "check", plugin, *words, cwd=tmp_path, code=1) for words in ([], ["--debug"]))
+    assert re.search(r"^debug     merge: \d{4} bytes, 100%s\nFAILED", report, re.M), report
+    assert re.search(rf"^The crash is in .* at (talkative\.\w+|lib\.rs):{line}\b", report, re.M), report
+    assert verbose.count("debug  ") > 10 * report.count("debug  ")
+
+
 @pytest.mark.needs("c++")
 @pytest.mark.parametrize("compiler, header, code, advice", [
     ("gcc", "stdlib.h", "rf_put(out, malloc(1), 1)", "rf_alloc(in->arena"),
