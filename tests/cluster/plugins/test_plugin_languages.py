@@ -122,7 +122,7 @@ def test_library(suffix, compiler, world, tmp_path):
     reason, and the next one is served."""
     reasons = {"cpp": {"index": "std::out_of_range in basic_string::at", "memory": "more memory than the arena", "nothing": "empty std::optional"},
                "rs": {"index": "the len is 5 but the index is 99", "memory": "memory allocation of", "nothing": "there is nothing"}}[suffix]
-    node, name = world.node, "library-" + compiler.strip("+")
+    node, name = world.node, "library-" + compiler.replace("+", "")
     plugin = build(tmp_path, "conflict", name, suffix, (ROOT / f"tests/plugins/languages/library.{suffix}").read_text(), CXX=compiler)
     for word, reason in reasons.items():
         table = f"{name}-{word}"
@@ -134,6 +134,19 @@ def test_library(suffix, compiler, world, tmp_path):
     if suffix == "rs":
         answer = node.put("k", b"\xff", table=table)
         assert answer.status_code == 422 and "invalid utf-8" in answer.text
+
+
+@pytest.mark.needs("c++", "rust")
+@pytest.mark.parametrize("language, suffix", [("c", "cpp"), ("cpp", "cpp"), ("rust", "rs")])
+def test_messages_and_source_lines(language, suffix, tmp_path):
+    """With the template's own build settings, the check shows the messages of the failing case, and the line of a crash in memcpy."""
+    source = (ROOT / f"tests/plugins/languages/talkative.{suffix}").read_text()
+    line = source[:source.index("// crashes")].count("\n") + 1
+    plugin = build(tmp_path, "conflict", "talkative", language, source)
+    report, verbose = (run(BIN / "ringfort", "plugin", "check", plugin, *words, cwd=tmp_path, code=1) for words in ([], ["--debug"]))
+    assert re.search(r"^debug     merge: \d{4} bytes, 100%s\nFAILED", report, re.M), report
+    assert re.search(rf"^The crash is in .* at (talkative\.\w+|lib\.rs):{line}\b", report, re.M), report
+    assert verbose.count("debug  ") > 10 * report.count("debug  ")
 
 
 @pytest.mark.needs("c++")
