@@ -20,6 +20,7 @@
 #include "io/processors.h"
 #include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
+#include "plugins/call/saved_calls.h"
 #include "server/api/api.h"
 #include "server/host/control_host.h"
 #include "server/host/control/reload.h"
@@ -60,6 +61,9 @@ static bool load_config(struct rf_server *server, const char *path, bool *ret_un
     if (config->node.data_dir[0] != 0) {
         rf_quarantine_open(config->node.data_dir);
         rf_blame_open(config->node.data_dir);
+        if (config->plugins.save_failed_calls) {
+            rf_saved_calls_enable(config->node.data_dir);
+        }
     }
     bool has_catalog = rf_catalog_init(&server->catalog, config, server->hash_secret);
     server->catalog.suspects_engines = rf_blame_suspects_all();

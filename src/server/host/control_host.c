@@ -12,6 +12,7 @@
 #include "io/headroom.h"
 #include "plugins/call/blame.h"
 #include "plugins/call/quarantine.h"
+#include "plugins/call/saved_calls.h"
 #include "io/resolver.h"
 #include "server/host/control/apply_map.h"
 #include "server/host/control/deactivation.h"
@@ -460,6 +461,7 @@ static void on_watch(uv_timer_t *timer)
     rf_quarantine_ready();
     rf_quarantine_save();
     rf_blame_tick();
+    rf_saved_calls_write();
     rf_headroom_follow_limit();
     rf_heap_trim_if_idle(&host->heap, rf_clock_now().mono_us);
     rf_hooks_pause(host->base.server->catalog.hooks, rf_db_disk(host->base.server->db).low);
