@@ -7,6 +7,7 @@ from harness.cluster import Cluster, until
 from harness.fleet import Fleet
 from harness.racks import fill_cache, upgrade_by_racks
 from harness.settings import NO_DEATH, PATIENT, SHORT_DEATH
+from harness.tables import make_table
 
 pytestmark = pytest.mark.slow
 CHEAP = {"cluster.gossip_interval": "200ms", "cluster.vnodes": 32, "storage.partitions": 2}
@@ -38,6 +39,22 @@ def test_racks_tables_and_names():
         assert fleet.nodes[6].json("/admin/v1/can-stop?racks=r3")["can_stop"]
         fleet.define("strict", "replication: {n: 3, write_quorum: 3, read_quorum: 1}")
         assert json.loads(no(fleet, "--rack", "r3", "-o", "json"))["affected_tables"] == [{"name": "strict", "strong": 0, "write": 1}]
+
+
+def test_the_clients_writes_need_a_majority():
+    """With two replicas, the shipped clients cannot write without both, whatever the write quorum is."""
+    with Cluster(4, SHORT_DEATH) as cluster:
+        first = cluster.nodes[0]
+        make_table(cluster, "pairs", "replication: {n: 2, write_quorum: 1, read_quorum: 1, weak: true}")
+        make_table(cluster, "triples", "replication: {n: 3, write_quorum: 1, read_quorum: 1, weak: true}")
+        cluster.ask(first, "cluster", "can-stop", "n4", "--ignore-table", "pairs", "--wait", "60")
+        said = cluster.ask(first, "cluster", "can-stop", "n4", code=5)
+        assert "table pairs: writes would fail" in said and "need a majority" in said and "triples" not in said and "strong reads" not in said
+        cluster.nodes[3].stop()
+        first.sees("n1", "n2", "n3")
+        for table, codes in (("pairs", {201, 503}), ("triples", {201})):
+            assert {first.request("PUT", f"/api/v1/tables/{table}/items/k{i}", data="v", headers={"Idempotency-Key": "k"}).status_code
+                    for i in range(40)} == codes
 
 
 def test_nodes_that_still_count_as_alive():

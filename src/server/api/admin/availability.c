@@ -92,6 +92,12 @@ struct set {
     uint32_t        stride, n, read_quorum, write_quorum;
 };
 
+/* A write with an idempotency key, as the shipped clients send it, needs a majority even if the table's write quorum is lower. */
+static uint32_t with_majority(uint32_t write_quorum, uint32_t n)
+{
+    return write_quorum > n / 2 ? write_quorum : n / 2 + 1;
+}
+
 /* Lists the replica sets that form quorums, and returns their number. For a `local` table these are all regions, since each has its own clients. */
 static uint32_t list_sets(const struct rf_table *table, struct set ret_sets[2 * RF_REGIONS_MAX])
 {
@@ -100,8 +106,9 @@ static uint32_t list_sets(const struct rf_table *table, struct set ret_sets[2 * 
         const struct rf_side *side = &table->side[group];
         const uint16_t       *rows = side->all.rows;
         if (side->regions.scope != RF_QUORUM_LOCAL || side->regions.n == 0) {
-            ret_sets[n++] = (struct set){side->serving, side->n_serving, side->n_serving,
-                                         side->read_quorum, side->write_quorum};
+            ret_sets[n++] =
+                (struct set){side->serving, side->n_serving, side->n_serving, side->read_quorum,
+                             with_majority(side->write_quorum, side->n_serving)};
             continue;
         }
         for (uint32_t r = 0; r < side->regions.n; r++) {

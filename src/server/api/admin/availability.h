@@ -33,7 +33,7 @@ struct rf_availability {
 struct rf_availability rf_availability_of(const struct rf_view *view, const struct rf_table *table,
                                           const uint8_t *abilities);
 /* Returns the fractions of keys for which strong reads and writes would fail, in any region, if the nodes with RF_STOPS stopped. Only the keys
- * of those nodes count.
+ * of those nodes count. Writes need a majority of the replicas as well as the write quorum.
  * @param missed an output array, indexed by node. An element is set if that node is another replica of those keys, and is already unavailable. */
 struct rf_availability rf_availability_cost(const struct rf_view  *view,
                                             const struct rf_table *table, const uint8_t *abilities,

@@ -24,6 +24,7 @@ struct check {
     bool    *missed;
     uint64_t voters[RF_VOTERS_MAX];
     uint32_t n_voters;
+    bool     needs_majority; /* writes would fail in a table whose write quorum is no majority */
 };
 
 static void free_check(struct check *check)
@@ -61,6 +62,8 @@ static bool put_tables(struct rf_buf *body, struct check *check)
             rf_availability_cost(check->view, table, check->abilities, check->missed);
         if (cost.lost[RF_OUTAGE_STRONG] + cost.lost[RF_OUTAGE_WRITE] > 0) {
             fails = true;
+            check->needs_majority |= cost.lost[RF_OUTAGE_WRITE] > 0 &&
+                                     table->side[0].write_quorum <= table->side[0].n_serving / 2;
             rf_json_open(body, NULL, "{");
             rf_json_text(body, "name", table->name);
             rf_buf_printf(body, ",\"strong\":%.4g,\"write\":%.4g", cost.lost[RF_OUTAGE_STRONG],
@@ -104,7 +107,7 @@ static bool put_obstacles(struct rf_buf *body, const struct check *check, uint32
     return last != NULL;
 }
 
-/* Appends warnings about administrative work that the stop would block, although all keys stay available. */
+/* Appends warnings about administrative work that the stop would block, and about results that may be surprising. */
 static void put_warnings(struct rf_buf *body, const struct check *check)
 {
     uint32_t n_left = 0;
@@ -116,6 +119,10 @@ static void put_warnings(struct rf_buf *body, const struct check *check)
     if (2 * n_left <= check->n_voters) {
         put_item(body, "no majority of the voters would be left: nodes, tables, roles and tokens "
                        "could not be changed meanwhile");
+    }
+    if (check->needs_majority) {
+        put_item(body, "writes with an idempotency key, which the client libraries send, need a "
+                       "majority of the replicas even if `write_quorum` is lower");
     }
     if (rf_view_moves(check->view)) {
         put_item(body,
