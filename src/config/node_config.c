@@ -176,9 +176,15 @@ const struct rf_setting rf_node_settings[] = {
      "audit log file, which gets a line for each administrative call, each page of a backup or restore, "
      "and each 401 and 403"},
     {"audit.read", RF_SET_PATTERNS, AT(audit.read), 0, 0, "", NULL, LIVE,
-     "tables whose reads, listings, change feeds and updates are also recorded in audit.file"},
+     "tables whose reads, listings, change feeds and updates are also recorded in audit.file; `true` means all"},
     {"audit.write", RF_SET_PATTERNS, AT(audit.write), 0, 0, "", NULL, LIVE,
-     "tables whose writes, deletes and updates are also recorded in audit.file"},
+     "tables whose writes, deletes and updates are also recorded in audit.file; `true` means all"},
+    {"audit.file_mode", RF_SET_CHOICE, AT(audit.file_mode), 0, 0, "0640", "0640|0600", LIVE,
+     "permissions of each new audit file, regardless of the umask; 0640 lets a log shipper in the file's group read it"},
+    {"audit.rotate_size", RF_SET_SIZE, AT(audit.rotate_bytes), 0, 1024 * GIB, "0", NULL, LIVE,
+     "size at which the node renames audit.file and begins a new one; 0 leaves rotation to logrotate"},
+    {"audit.keep_files", RF_SET_INT, AT(audit.keep_files), 0, 100000, "0", NULL, LIVE,
+     "number of files rotated by audit.rotate_size that are kept, while older ones are deleted; 0 keeps all"},
     {"plugins.dir", RF_SET_PATH, AT(plugins.dir), 1, RF_PATH_MAX, "/usr/lib/ringfort/plugins", NULL,
      START, "directory of plugin files"},
     {"plugins.allow_io", RF_SET_BOOL, AT(plugins.allow_io), 0, 0, "false", NULL, START,
@@ -337,6 +343,9 @@ static void check_together(const struct rf_node_config *config, const struct rf_
         (audit_file == NULL || (audit_file->kind == RF_TREE_SCALAR && audit_file->text[0] == 0))) {
         place(problems, document, "audit", config->audit.read.n != 0 ? "read" : "write",
               "audit.file is missing");
+    }
+    if (config->audit.keep_files != 0 && config->audit.rotate_bytes == 0) {
+        place(problems, document, "audit", "keep_files", "audit.rotate_size is missing");
     }
     check_largest_value(config, document, problems);
     check_listen(config, document, problems);

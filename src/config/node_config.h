@@ -7,6 +7,9 @@
 struct rf_audit_config {
     char                file[RF_PATH_MAX + 1]; /* "": the node has no audit log */
     struct rf_addresses read, write;           /* patterns of tables */
+    int64_t             file_mode;             /* 0: 0640; 1: 0600 */
+    int64_t             rotate_bytes;          /* 0: the node does not rotate the file */
+    int64_t             keep_files;            /* 0: all */
 };
 
 struct rf_node_config {

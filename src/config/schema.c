@@ -446,7 +446,17 @@ static void take_addresses(struct checker *checker, const struct rf_setting *row
     struct rf_addresses *addresses =
         (struct rf_addresses *)(void *)((uint8_t *)checker->target + row->offset);
     bool list = entry->kind == RF_TREE_LIST;
+    bool all = false;
     addresses->n = 0;
+    /* In place of a list of patterns, `true` selects all tables and `false` none. Other words for "no" could be tables, which must stay audited. */
+    if (row->type == RF_SET_PATTERNS && entry->kind == RF_TREE_SCALAR &&
+        rf_spelling_bool(rf_slice_str(entry->text), &all) &&
+        (all ? strlen(entry->text) > 1 : strcmp(entry->text, "false") == 0)) {
+        if (all) {
+            (void)add_address(addresses, row->type, "*", 1);
+        }
+        return;
+    }
     for (uint32_t i = 0; i < (list ? entry->n_children : 1); i++) {
         const struct rf_tree *item = list ? &entry->children[i] : entry;
         if (item->refused) {

@@ -322,7 +322,8 @@ static bool start_threads(struct rf_server *server)
     if (!can_listen(server)) {
         return false;
     }
-    rf_audit_file_init(&server->audit_file, &server->config);
+    rf_audit_file_init(&server->audit_file);
+    rf_audit_spool_recover(&server->audit_file, &server->config);
     for (uint32_t s = 0; s < server->n_shards; s++) {
         if (!rf_ok(rf_shard_host_init(&server->shard_hosts[s], server, s, why))) {
             return fail_start(why);

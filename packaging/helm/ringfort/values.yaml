@@ -34,7 +34,7 @@ storage:
   # Default: that of the Kubernetes cluster.
   className: ""
 
-# Each pod gets a second volume, with the file /var/log/ringfort/audit.log (docs/access.md). Nothing rotates it: rename it, and ship it from there.
+# Each pod gets a second volume, with the file /var/log/ringfort/audit.log (docs/access.md). Ship it from there, because old files are deleted.
 # In an installed chart, a change of `enabled` takes further steps (docs/install.md).
 audit:
   enabled: false
@@ -42,6 +42,9 @@ audit:
   read: []
   write: []
   size: 10Gi
+  # The node rotates the file, and keeps this many old ones. They are sized so that all together fill at most 90% of the volume.
+  # With 0, it deletes none, and rejects audited requests once the volume is full.
+  keepFiles: 8
 
 resources:
   requests: {cpu: "1", memory: 2Gi}

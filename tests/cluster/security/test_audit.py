@@ -145,7 +145,7 @@ def test_who_it_was_and_no_secret(cluster, tmp_path):
           "the socket's line", 20)
     text = (node.dir / "audit.log").read_text()
     assert not [secret for secret in (token, wrong, cluster.token, SECRET, "ttl=") if secret in text]
-    assert (node.dir / "audit.log").stat().st_mode & 0o777 == 0o600
+    assert (node.dir / "audit.log").stat().st_mode & 0o777 == 0o640
 
     (script,) = scripts("access.md", "The audit log")
     script = script.replace("/var/log/ringfort", str(node.dir)).replace("yesterday", "today")

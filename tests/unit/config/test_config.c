@@ -96,6 +96,7 @@ static const char full_node[] =
     "repair: {hint_window: 3h, interval: 5s, bandwidth: 50MiB/s, yield: on}\n"
     "clock: {max_ahead: 500ms, test_offset: 0}\n"
     "log: {level: info, format: logfmt}\n"
+    "audit: {file_mode: 0640, rotate_size: 0, keep_files: 0}\n"
     "plugins: {dir: /usr/lib/ringfort/plugins, allow_io: false}\n"
     "tables_dir: tables.d\n";
 static const char full_table[] =

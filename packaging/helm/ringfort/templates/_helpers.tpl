@@ -57,8 +57,20 @@ audit:
   file: /var/log/ringfort/audit.log
   read: {{ toJson .Values.audit.read }}
   write: {{ toJson .Values.audit.write }}
+  rotate_size: {{ include "ringfort.auditFileKiB" . }}KiB
+  keep_files: {{ .Values.audit.keepFiles }}
 {{- end }}
 tables_dir: tables.d
+{{- end }}
+
+{{/* The size at which the audit file is rotated: the current file and the kept ones share 90% of the volume. */}}
+{{- define "ringfort.auditFileKiB" -}}
+{{- $size := include "ringfort.text" (list "audit.size" (.Values.audit.size | default "10Gi")) }}
+{{- $units := dict "" 1 "M" 1e6 "G" 1e9 "T" 1e12 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $number := regexFind "^[0-9]+([.][0-9]+)?" $size }}
+{{- $unit := get $units (trimPrefix $number $size) }}
+{{- if not (and $number $unit) }}{{ fail "audit.size must be a size such as 10Gi" }}{{ end }}
+{{- divf (mulf $number $unit 0.9) 1024 (add1 (int .Values.audit.keepFiles | default 8)) | int64 | max 1 | min 1073741824 }}
 {{- end }}
 
 {{/* What the pods of nodes and of backups have in common. */}}

@@ -4,24 +4,47 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
-#include "io/fs_posix.h"
-#include "storage/file/whole_file.h"
+#include "server/host/audit/audit_rotation.h"
 
-/* The file in the data directory for lines that could not be written. */
-#define ASIDE "audit-unwritten.log"
-#define ASIDE_PATH_SIZE (RF_PATH_MAX + sizeof("/" ASIDE))
 #define PIPE_PATIENCE_MS 1000
+#define CHOWN_PATIENCE_MS 200u
 #define HANG_MS 5000u
 #define LOOK_MS 10u
 
-/* Opens with O_NONBLOCK, so that a pipe without a reader cannot block a thread forever. */
-static int open_file(const char *path)
+static bool is_open_as(const char *path, int fd)
 {
-    return open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY, 0600);
+    struct stat named, held;
+    return fd >= 0 && fstat(fd, &held) == 0 && stat(path, &named) == 0 &&
+           named.st_dev == held.st_dev && named.st_ino == held.st_ino;
+}
+
+/* Returns a descriptor, or -1 with errno. It opens with O_NONBLOCK, so that a pipe without a reader cannot block a thread forever.
+ * @param file_mode the setting audit.file_mode */
+static int open_file(const char *path, int64_t file_mode)
+{
+    int    flags = O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
+    mode_t mode = file_mode == 0 ? 0640 : 0600;
+    int    fd = open(path, flags | O_EXCL, mode);
+    if (fd >= 0) {
+        (void)fchmod(fd, mode); /* the umask of a service usually removes the group's permission */
+        return fd;
+    }
+    fd = open(path, flags, mode);
+    int error = errno;
+    /* Under journald, /dev/stdout and /dev/stderr are sockets, which cannot be opened by name. */
+    for (int own = STDOUT_FILENO; fd < 0 && own <= STDERR_FILENO; own++) {
+        struct stat status;
+        if (is_open_as(path, own) && fstat(own, &status) == 0 && S_ISSOCK(status.st_mode)) {
+            return fcntl(own, F_DUPFD_CLOEXEC, 0);
+        }
+    }
+    errno = error;
+    return fd;
 }
 
 bool rf_audit_file_check(const struct rf_node_config *config, struct rf_problems *problems)
@@ -29,7 +52,7 @@ bool rf_audit_file_check(const struct rf_node_config *config, struct rf_problems
     if (config->audit.file[0] == 0) {
         return true;
     }
-    int fd = open_file(config->audit.file);
+    int fd = open_file(config->audit.file, config->audit.file_mode);
     if (fd < 0) {
         rf_problem_of(problems, config->path, "audit.file", "cannot open %s: %s",
                       config->audit.file, uv_strerror(-errno));
@@ -54,35 +77,87 @@ static int sync_file(struct rf_audit_file *file, bool closes)
     return error;
 }
 
-/* Reopens the file if `path` now names a different one, as after log rotation. Returns 0, or an errno if there is no file to write to. An open file
- * that was deleted does not count. */
-static int follow_path(struct rf_audit_file *file, const char *path)
+static void switch_to(struct rf_audit_file *file, int fd)
 {
-    struct stat named, held;
-    bool        is_held = file->fd >= 0 && fstat(file->fd, &held) == 0;
-    if (is_held && stat(path, &named) == 0 && named.st_dev == held.st_dev &&
-        named.st_ino == held.st_ino) {
-        return 0;
-    }
-    int  fd = open_file(path);
-    char last = '\n';
-    if (fd < 0) {
-        return is_held && held.st_nlink != 0 ? 0 : errno;
-    }
+    struct stat status = {0};
+    char        last = '\n';
     (void)sync_file(file, true);
     file->fd = fd;
-    file->is_cut = fstat(fd, &named) == 0 && named.st_size != 0 &&
-                   pread(fd, &last, 1, named.st_size - 1) == 1 && last != '\n';
+    file->is_cut = fstat(fd, &status) == 0 && status.st_size != 0 &&
+                   pread(fd, &last, 1, status.st_size - 1) == 1 && last != '\n';
+    file->is_socket = S_ISSOCK(status.st_mode);
+}
+
+/* Continues in a file next to audit.file, and returns whether that has worked. The rotated file is no alternative: logrotate will compress and delete
+ * it, and lines that are appended between these two steps would be lost. */
+static bool divert(struct rf_audit_file *file, const struct rf_audit_config *config)
+{
+    char        path[RF_PATH_MAX + sizeof(RF_AUDIT_FALLBACK)];
+    struct stat status;
+    snprintf(path, sizeof(path), "%s" RF_AUDIT_FALLBACK, config->file);
+    if (is_open_as(path, file->fd)) {
+        return true;
+    }
+    int fd = lstat(config->file, &status) == 0 && S_ISREG(status.st_mode)
+                 ? open_file(path, config->file_mode)
+                 : -1;
+    if (fd < 0) {
+        return false;
+    }
+    switch_to(file, fd);
+    if (!atomic_exchange(&file->is_diverted, true)) {
+        rf_log(RF_LOG_ERROR, "audit_diverted",
+               "path=\"%s\" owner_uid=%u fallback=\"%s\" text=\"permission denied for the new "
+               "audit file; delete it, and use nocreate in the logrotate rule\"",
+               config->file, status.st_uid, path);
+    }
+    return true;
+}
+
+/* Reopens the file if audit.file now names a different one, as after log rotation. Returns 0, or an errno if there is no file to write to. */
+static int follow_path(struct rf_audit_file *file, const struct rf_audit_config *config)
+{
+    if (is_open_as(config->file, file->fd)) {
+        return 0;
+    }
+    int fd = open_file(config->file, config->file_mode);
+    if (fd < 0 && errno == EACCES && !atomic_load(&file->is_diverted)) {
+        uv_sleep(CHOWN_PATIENCE_MS); /* logrotate first creates a file, and then sets its owner */
+        fd = open_file(config->file, config->file_mode);
+    }
+    if (fd < 0) {
+        int error = errno;
+        return error == EACCES && divert(file, config) ? 0 : error;
+    }
+    switch_to(file, fd);
+    if (atomic_exchange(&file->is_diverted, false)) {
+        rf_log(RF_LOG_INFO, "audit_resumed",
+               "path=\"%s\" text=\"the lines of the meantime stay in the " RF_AUDIT_FALLBACK
+               " file\"",
+               config->file);
+    }
     return 0;
 }
 
-static int write_all(int fd, struct rf_slice bytes, size_t *size)
+/* Writes a part of the bytes. A socket gets one line at a time, because the ordinary log may share it and must not end up inside a line. */
+static ssize_t write_some(const struct rf_audit_file *file, const uint8_t *bytes, size_t size)
+{
+    if (!file->is_socket) {
+        return write(file->fd, bytes, size);
+    }
+    const uint8_t *end = memchr(bytes, '\n', size);
+    return send(file->fd, bytes, end == NULL ? size : (size_t)(end + 1 - bytes),
+                MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+static int write_all(const struct rf_audit_file *file, struct rf_slice bytes, size_t *size)
 {
     while (*size < bytes.size) {
-        ssize_t n = write(fd, bytes.data + *size, bytes.size - *size);
+        ssize_t n = write_some(file, bytes.data + *size, bytes.size - *size);
         int     error = n < 0 ? errno : 0;
         if (error != 0 && error != EINTR &&
-            (error != EAGAIN || poll(&(struct pollfd){fd, POLLOUT, 0}, 1, PIPE_PATIENCE_MS) == 0)) {
+            (error != EAGAIN ||
+             poll(&(struct pollfd){file->fd, POLLOUT, 0}, 1, PIPE_PATIENCE_MS) == 0)) {
             return error;
         }
         *size += n < 0 ? 0 : (size_t)n;
@@ -92,16 +167,16 @@ static int write_all(int fd, struct rf_slice bytes, size_t *size)
 
 /* Appends the lines, and returns 0 or an errno. A full disk can end a write in the middle of a line. That partial line is truncated
  * away, because the next line may come from another thread. */
-static int append(struct rf_audit_file *file, const char *path, struct rf_slice lines,
-                  size_t *ret_size)
+static int append(struct rf_audit_file *file, const struct rf_audit_config *config,
+                  struct rf_slice lines, size_t *ret_size)
 {
     size_t written = 0, unused = 0;
-    int    error = follow_path(file, path);
+    int    error = follow_path(file, config);
     if (error == 0 && file->is_cut) {
-        error = write_all(file->fd, rf_slice_str("\n"), &unused);
+        error = write_all(file, rf_slice_str("\n"), &unused);
         file->is_cut = error != 0;
     }
-    error = error != 0 ? error : write_all(file->fd, lines, &written);
+    error = error != 0 ? error : write_all(file, lines, &written);
     size_t whole = written;
     while (whole != 0 && lines.data[whole - 1] != '\n') {
         whole--;
@@ -116,11 +191,18 @@ static int append(struct rf_audit_file *file, const char *path, struct rf_slice 
 
 /* ---- Public functions ---- */
 
-int rf_audit_file_append(struct rf_audit_file *file, const char *path, struct rf_slice lines,
-                         size_t *ret_size)
+int rf_audit_file_append(struct rf_audit_file *file, const struct rf_audit_config *config,
+                         struct rf_slice lines, size_t *ret_size)
 {
     uv_mutex_lock(&file->lock);
-    int error = append(file, path, lines, ret_size);
+    /* A mere check creates no file, because logrotate may be about to do that. */
+    bool skips =
+        lines.size == 0 && !atomic_load(&file->is_diverted) && access(config->file, F_OK) != 0;
+    *ret_size = 0;
+    int error = skips ? 0 : append(file, config, lines, ret_size);
+    if (*ret_size != 0 && !atomic_load(&file->is_diverted)) {
+        rf_audit_rotate_if_due(config);
+    }
     uv_mutex_unlock(&file->lock);
     return error;
 }
@@ -145,43 +227,10 @@ bool rf_audit_file_hangs(struct rf_audit_file *file)
     return true;
 }
 
-void rf_audit_file_set_aside(const char *data_dir, struct rf_slice lines)
+void rf_audit_file_init(struct rf_audit_file *file)
 {
-    struct rf_audit_file aside = {.fd = -1};
-    char                 path[ASIDE_PATH_SIZE];
-    size_t               size = 0;
-    snprintf(path, sizeof(path), "%s/" ASIDE, data_dir);
-    int error = append(&aside, path, lines, &size);
-    int unsynced = sync_file(&aside, true);
-    if (error == 0 && unsynced == 0) {
-        rf_log(
-            RF_LOG_WARN, "audit_lines_kept",
-            "path=\"%s\" text=\"audit.file cannot be written; the next start appends these lines to it\"",
-            path);
-    } else {
-        rf_log(
-            RF_LOG_ERROR, "audit_lines_lost",
-            "why=\"%s\" text=\"the audit lines can be written neither to audit.file nor to the data directory\"",
-            uv_strerror(-(error != 0 ? error : unsynced)));
-    }
-}
-
-void rf_audit_file_init(struct rf_audit_file *file, const struct rf_node_config *config)
-{
-    struct rf_buf lines = {0};
-    char          path[ASIDE_PATH_SIZE];
-    size_t        size = 0;
     *file = (struct rf_audit_file){.fd = -1};
     (void)uv_mutex_init(&file->lock);
-    snprintf(path, sizeof(path), "%s/" ASIDE, config->node.data_dir);
-    if (config->audit.file[0] != 0 && rf_ok(rf_whole_file_read(rf_fs_posix(), path, &lines))) {
-        int error = append(file, config->audit.file, rf_buf_slice(&lines), &size);
-        if (sync_file(file, false) == 0 && error == 0) {
-            /* Delete the file of saved lines only on success. After a failure, the next start may append them again, with the same line numbers. */
-            (void)unlink(path);
-        }
-    }
-    rf_buf_fini(&lines);
 }
 
 void rf_audit_file_fini(struct rf_audit_file *file)

@@ -1,5 +1,6 @@
 #include "server/host/audit/audit_log.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -8,7 +9,11 @@
 #include "io/clock.h"
 #include "server/host/shard_host.h"
 
-#define WRITE_MS 100u
+/* A line is written within one tick. If that write takes another tick, the line is spooled, so a crash loses at most two ticks of lines. */
+#define TICK_MS 50u
+#define STALLED_MAX (5000u / TICK_MS)
+#define UNSPOOLED_MAX (1000u / TICK_MS)
+#define CHECK_MS 1000u /* between two checks of an idle audit file */
 #define WRITE_BYTES (64u * 1024)
 #define SYNC_US 1000000u
 #define BACKLOG_MAX (4u * 1024 * 1024) /* bytes */
@@ -23,15 +28,38 @@ static uint64_t now_us(const struct rf_audit_log *log)
 
 static void wake_soon(struct rf_audit_log *log)
 {
-    if (!uv_is_active((uv_handle_t *)&log->timer)) {
-        uv_timer_start(&log->timer, on_timer, WRITE_MS, 0);
+    if (!uv_is_active((uv_handle_t *)&log->timer) || uv_timer_get_due_in(&log->timer) > TICK_MS) {
+        uv_timer_start(&log->timer, on_timer, TICK_MS, 0);
     }
 }
 
-/* Updates `is_behind`. Lines in memory are lost in a crash, so audited requests are rejected as soon as a write fails. */
+static bool has_work(const struct rf_audit_log *log)
+{
+    return log->lines.size + log->unwritten_bytes != 0 || log->unsynced_us != 0;
+}
+
+/* One thread checks the file even without lines to write, so that a bad rotation is noticed before the next request. */
+static bool checks_file(const struct rf_audit_log *log)
+{
+    return log->is_on && (log->thread->number == 0 || log->error != 0);
+}
+
+static void set_timer(struct rf_audit_log *log)
+{
+    if (has_work(log) || log->is_writing || log->n_left_out != 0 || log->spooling.last_line != 0) {
+        wake_soon(log);
+    } else if (checks_file(log)) {
+        uv_timer_start(&log->timer, on_timer, CHECK_MS, 0);
+    } else {
+        uv_timer_stop(&log->timer);
+    }
+}
+
+/* Updates `is_behind`. Audited requests are rejected as soon as a write fails, and when one takes too long. */
 static void judge_backlog(struct rf_audit_log *log)
 {
-    bool is_behind = log->error != 0 || log->lines.size + log->unwritten_bytes >= BACKLOG_MAX;
+    bool is_behind = log->error != 0 || log->lines.size + log->unwritten_bytes >= BACKLOG_MAX ||
+                     log->n_stalled >= STALLED_MAX || log->n_unspooled >= UNSPOOLED_MAX;
     if (is_behind == atomic_load_explicit(&log->is_behind, memory_order_relaxed)) {
         return;
     }
@@ -46,6 +74,89 @@ static void judge_backlog(struct rf_audit_log *log)
     }
 }
 
+/* ---- Spooling ---- */
+
+/* Appends the lines that are not in the audit file yet. Reading those of a running write is safe, because the thread pool does not change them. */
+static void copy_unwritten(const struct rf_audit_log *log, struct rf_buf *to)
+{
+    if (!log->is_writing || !atomic_load(&log->write.is_appended)) {
+        rf_buf_append_slice(to, rf_buf_slice(&log->write.lines));
+    }
+    rf_buf_append_slice(to, rf_buf_slice(&log->lines));
+}
+
+static void write_spool(uv_work_t *request)
+{
+    struct rf_audit_spooling *spooling = &((struct rf_audit_log *)request->data)->spooling;
+    spooling->error =
+        spooling->lines.failed
+            ? ENOMEM
+            : rf_audit_spool_write(spooling->path, rf_buf_slice(&spooling->lines), false);
+    uv_sem_post(&spooling->ended);
+}
+
+static void on_spooled(uv_work_t *request, int status)
+{
+    struct rf_audit_log *log = request->data;
+    (void)status;
+    if (log->spooling.is_running) { /* otherwise spool_at_stop has handled the result */
+        uv_sem_wait(&log->spooling.ended);
+        rf_buf_fini(&log->spooling.lines);
+        log->spooling.is_running = false;
+        log->n_unspooled = log->spooling.error == 0 ? 0 : log->n_unspooled;
+    }
+}
+
+/* Brings the spool file up to date while the audit file is slow or fails, and deletes it once its lines are written. */
+static void update_spool(struct rf_audit_log *log)
+{
+    struct rf_audit_spooling *spooling = &log->spooling;
+    bool is_late = (log->n_stalled != 0 || log->error != 0) && log->n_lines > log->last_written;
+    log->n_unspooled =
+        is_late ? log->n_unspooled + (spooling->is_running || spooling->error != 0) : 0;
+    if (spooling->is_running) {
+        return;
+    }
+    if (is_late && (log->n_lines > spooling->last_line || spooling->error != 0)) {
+        copy_unwritten(log, &spooling->lines);
+        spooling->last_line = log->n_lines;
+    } else if (spooling->last_line != 0 && log->last_written >= spooling->last_line) {
+        spooling->last_line = 0;
+    } else {
+        return;
+    }
+    spooling->is_running = true;
+    int queued = uv_queue_work(&log->thread->loop.uv, &spooling->request, write_spool, on_spooled);
+    rf_assert(queued == 0);
+}
+
+/* Leaves exactly the unwritten lines in the spool file, durably. Blocks. */
+static void spool_at_stop(struct rf_audit_log *log)
+{
+    struct rf_audit_spooling *spooling = &log->spooling;
+    if (spooling->is_running && uv_cancel((uv_req_t *)&spooling->request) != 0) {
+        uv_sem_wait(&spooling->ended);
+    }
+    spooling->is_running = false;
+    rf_buf_fini(&spooling->lines);
+    copy_unwritten(log, &spooling->lines);
+    int error = spooling->lines.failed
+                    ? ENOMEM
+                    : rf_audit_spool_write(spooling->path, rf_buf_slice(&spooling->lines), true);
+    if (error == 0 && spooling->lines.size != 0) {
+        rf_log(
+            RF_LOG_WARN, "audit_lines_kept",
+            "path=\"%s\" text=\"audit.file cannot be written; the next start appends these lines to it\"",
+            spooling->path);
+    } else if (spooling->lines.failed || spooling->lines.size != 0) {
+        rf_log(
+            RF_LOG_ERROR, "audit_lines_lost",
+            "why=\"%s\" text=\"the audit lines can be written neither to audit.file nor to the data directory\"",
+            uv_strerror(-error));
+    }
+    rf_buf_fini(&spooling->lines);
+}
+
 /* ---- Writing ---- */
 
 static void write_lines(uv_work_t *request)
@@ -54,7 +165,8 @@ static void write_lines(uv_work_t *request)
     struct rf_audit_write *write = &log->write;
     struct rf_audit_file  *file = &log->thread->server->audit_file;
     write->error =
-        rf_audit_file_append(file, write->path, rf_buf_slice(&write->lines), &write->n_written);
+        rf_audit_file_append(file, &write->config, rf_buf_slice(&write->lines), &write->n_written);
+    atomic_store(&write->is_appended, write->error == 0);
     if (write->syncs && write->error == 0) {
         write->error = rf_audit_file_sync(file, write->closes);
     }
@@ -69,8 +181,10 @@ static void prepare_write(struct rf_audit_log *log)
         struct rf_buf empty = write->lines;
         write->lines = log->lines;
         log->lines = empty;
+        write->last_line = log->n_lines;
     }
-    memcpy(write->path, log->config.file, sizeof(write->path));
+    write->config = log->config;
+    atomic_store(&write->is_appended, false);
     write->closes = !log->is_on;
     write->syncs =
         write->closes || (log->unsynced_us != 0 && now_us(log) - log->unsynced_us >= SYNC_US);
@@ -86,9 +200,13 @@ static void end_write(struct rf_audit_log *log)
     log->is_writing = false;
     log->unwritten_bytes = write->lines.size;
     log->error = write->error;
+    log->n_stalled = 0;
+    if (write->lines.size == 0) {
+        log->last_written = write->last_line;
+    }
     if (write->syncs && write->error == 0) {
         log->unsynced_us = 0;
-    } else if (log->unsynced_us == 0) {
+    } else if (log->unsynced_us == 0 && write->n_written != 0) {
         log->unsynced_us = now_us(log);
     }
 }
@@ -103,11 +221,12 @@ static void on_written(uv_work_t *request, int status)
         return; /* rf_audit_log_close has handled the result */
     }
     end_write(log);
+    update_spool(log);
     judge_backlog(log);
     if (log->error == 0 && log->lines.size >= WRITE_BYTES) {
         begin_write(log);
-    } else if (log->lines.size != 0 || log->unsynced_us != 0) {
-        wake_soon(log);
+    } else {
+        set_timer(log);
     }
 }
 
@@ -116,6 +235,7 @@ static void begin_write(struct rf_audit_log *log)
     prepare_write(log);
     int queued = uv_queue_work(&log->thread->loop.uv, &log->write.request, write_lines, on_written);
     rf_assert(queued == 0);
+    uv_timer_start(&log->timer, on_timer, TICK_MS, 0);
 }
 
 /* ---- Lines ---- */
@@ -193,11 +313,13 @@ static void on_timer(uv_timer_t *timer)
     if (now_us(log) - log->refusals_us >= 1000000 && !atomic_load(&log->is_behind)) {
         count_refusals(log);
     }
-    if (log->n_left_out != 0) {
-        wake_soon(log);
-    }
-    if (!log->is_writing && (log->lines.size != 0 || log->unsynced_us != 0)) {
+    log->n_stalled += log->is_writing;
+    update_spool(log);
+    judge_backlog(log);
+    if (!log->is_writing && (has_work(log) || checks_file(log))) {
         begin_write(log);
+    } else {
+        set_timer(log);
     }
 }
 
@@ -241,7 +363,9 @@ void rf_audit_log_configure(struct rf_audit_log *log, const struct rf_audit_conf
 void rf_audit_log_open(struct rf_audit_log *log, struct rf_thread *thread)
 {
     log->thread = thread;
-    log->timer.data = log->write.request.data = log;
+    log->timer.data = log->write.request.data = log->spooling.request.data = log;
+    rf_audit_spool_name(thread->server->config.node.data_dir, thread->number, log->spooling.path);
+    (void)uv_sem_init(&log->spooling.ended, 0);
     (void)uv_sem_init(&log->write.ended, 0);
     uv_timer_init(&thread->loop.uv, &log->timer);
     uv_unref((uv_handle_t *)&log->timer);
@@ -258,31 +382,26 @@ void rf_audit_log_close(struct rf_audit_log *log)
         stop(log);
     }
     rf_buf_append(rest, log->lines.data, log->lines.size);
+    rf_buf_clear(&log->lines);
     if (rest->size != 0) {
         prepare_write(log);
         write_lines(&log->write.request);
         end_write(log);
     }
-    if (rest->size != 0) {
-        rf_audit_file_set_aside(log->thread->server->config.node.data_dir, rf_buf_slice(rest));
-    }
+    spool_at_stop(log);
     uv_close((uv_handle_t *)&log->timer, NULL);
     uv_sem_destroy(&log->write.ended);
+    uv_sem_destroy(&log->spooling.ended);
     rf_buf_fini(rest);
     rf_buf_fini(&log->lines);
 }
 
 void rf_audit_log_abandon(struct rf_audit_log *log)
 {
-    struct rf_buf rest = {0};
     if (log->is_on) {
         stop(log);
     }
-    /* Reading the lines of the hanging write is safe, because the thread pool does not change them. */
-    rf_buf_append(&rest, log->write.lines.data, log->write.lines.size);
-    rf_buf_append(&rest, log->lines.data, log->lines.size);
-    rf_audit_file_set_aside(log->thread->server->config.node.data_dir, rf_buf_slice(&rest));
-    rf_buf_fini(&rest);
+    spool_at_stop(log);
 }
 
 bool rf_audit_logs_are_behind(const struct rf_server *server)

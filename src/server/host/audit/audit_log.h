@@ -4,17 +4,32 @@
 #define RF_SERVER_HOST_AUDIT_AUDIT_LOG_H
 
 #include "config/node_config.h"
+#include "server/host/audit/audit_spool.h"
 #include "server/host/threads/thread.h"
 
 /* One write in the thread pool. The shard thread must not touch it while the write runs. */
 struct rf_audit_write {
+    uv_work_t              request;
+    uv_sem_t               ended;
+    struct rf_audit_config config;
+    struct rf_buf          lines;
+    uint64_t               last_line; /* the number of the last of `lines` */
+    _Atomic bool
+        is_appended; /* only the sync remains. The shard thread may read this while the write runs. */
+    bool   syncs, closes;
+    size_t n_written; /* bytes */
+    int    error;     /* errno */
+};
+
+/* One update of the thread's spool file in the thread pool. The shard thread must not touch `lines` and `error` while it runs. */
+struct rf_audit_spooling {
     uv_work_t     request;
     uv_sem_t      ended;
-    char          path[RF_PATH_MAX + 1];
+    char          path[RF_AUDIT_SPOOL_PATH_SIZE];
     struct rf_buf lines;
-    bool          syncs, closes;
-    size_t        n_written; /* bytes */
-    int           error;     /* errno */
+    int           error; /* errno */
+    bool          is_running;
+    uint64_t      last_line; /* the number of the last line in the file; 0 if there is no file */
 };
 
 struct rf_audit_log {
@@ -31,11 +46,16 @@ struct rf_audit_log {
     uint64_t refusals_us;
     uint32_t n_refusals; /* 401 and 403 responses that got a line in that window */
     /* 401 and 403 responses without a line, since the last summary line. */
-    uint64_t              n_left_out;
-    uv_timer_t            timer;
-    struct rf_audit_write write;
-    bool                  is_writing;
-    size_t                unwritten_bytes; /* bytes still pending in `write` */
+    uint64_t                 n_left_out;
+    uv_timer_t               timer;
+    struct rf_audit_write    write;
+    bool                     is_writing;
+    size_t                   unwritten_bytes; /* bytes still pending in `write` */
+    uint64_t                 last_written;    /* the number of the last line in the audit file */
+    struct rf_audit_spooling spooling;
+    /* Timer ticks for which the current write has run, and for which the spool file has been out of date. Ticks are counted instead of time, so that
+     * a process that was suspended does not blame the disk. */
+    uint32_t n_stalled, n_unspooled;
     /* Since when the file has had unsynced lines; 0 if it has none. */
     uint64_t unsynced_us;
     int      error; /* errno of the last write */
