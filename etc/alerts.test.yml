@@ -15,7 +15,7 @@ tests:
           - exp_labels: {severity: critical, job: ringfort, table: carts, request: write}
             exp_annotations:
               summary: "50% of the keys of carts have too few replicas for write requests."
-              action: "Run `ringfort health`, and bring back the nodes that it names."
+              action: "Run `ringfort health`, and fix the nodes or plugins that it names."
   - interval: 1m
     input_series:
       - {series: 'ringfort_member_up{job="ringfort", instance="a", member="n3"}', values: 1 1 0x4}
@@ -35,11 +35,11 @@ tests:
               action: "Start it again, or replace it."
   - interval: 1m
     input_series:
-      - {series: 'ringfort_coordinated_requests_total{job="ringfort", instance="a", op="put"}', values: 0+1000x30}
-      - {series: 'ringfort_quorum_failures_total{job="ringfort", instance="a"}', values: 0+5x10 150+100x19}
-      - {series: 'ringfort_request_timeouts_total{job="ringfort", instance="a"}', values: 0x30}
-      - {series: 'ringfort_full_refusals_total{job="ringfort", instance="a"}', values: 0x30}
-      - {series: 'ringfort_requests_refused_total{job="ringfort", instance="a"}', values: 0x30}
+      - {series: 'ringfort_client_requests_total{job="ringfort", instance="a"}', values: 0+1000x30}
+      - {series: 'ringfort_client_requests_total{job="ringfort", instance="idle"}', values: 0x30}
+      - {series: 'ringfort_client_errors_total{job="ringfort", instance="idle", code="RF-PLUGIN-OFF", kind="failed"}', values: 0x30}
+      - {series: 'ringfort_client_errors_total{job="ringfort", instance="a", code="RF-PLUGIN-OFF", kind="failed"}', values: 0 0 500x8 600+100x19}
+      - {series: 'ringfort_client_errors_total{job="ringfort", instance="a", code="RF-DRAINING", kind="rejected"}', values: 0+500x8 4000x21}
     alert_rule_test:
       - {alertname: RingfortRequestsFail, eval_time: 12m}
       - alertname: RingfortRequestsFail
@@ -47,8 +47,72 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ringfort}
             exp_annotations:
-              summary: "10% of the requests fail."
-              action: "Run `ringfort health`. If the cluster is healthy, it is overloaded."
+              summary: "10% of the requests to a node fail."
+              action: "Run `ringfort health`, which names the nodes and the error."
+      - {alertname: RingfortClientErrors, eval_time: 12m}
+      - alertname: RingfortClientErrors
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, code: RF-PLUGIN-OFF}
+            exp_annotations:
+              summary: "Valid requests keep getting RF-PLUGIN-OFF."
+              action: "Run `ringfort health`, and look up the code in docs/troubleshooting.md."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_node_problem{job="ringfort", instance="a", code="cluster_split"}', values: 0 1x10}
+      - {series: 'ringfort_node_problem{job="ringfort", instance="a", code="audit_behind"}', values: 0 1x10}
+      - {series: 'ringfort_node_problem{job="ringfort", instance="a", code="audit_diverted"}', values: 0 1x10}
+      - {series: 'ringfort_node_problem{job="ringfort", instance="a", code="catching_up"}', values: 0 1x10}
+      - {series: 'ringfort_node_problem{job="ringfort", instance="a", code="disk_failed"}', values: 0x11}
+    alert_rule_test:
+      - {alertname: RingfortSplitBrain, eval_time: 1m}
+      - alertname: RingfortSplitBrain
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ringfort}
+            exp_annotations:
+              summary: "The cluster is split, and both sides acknowledge writes."
+              action: "Run `ringfort health`, and follow its advice."
+      - {alertname: RingfortAuditBehind, eval_time: 1m}
+      - alertname: RingfortAuditBehind
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ringfort, instance: a, code: audit_behind}
+            exp_annotations:
+              summary: "a rejects audited requests, because it cannot write its audit log."
+              action: "Check whether the disk of `audit.file` is full or hangs."
+      - {alertname: RingfortNodeProblem, eval_time: 5m}
+      - alertname: RingfortNodeProblem
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a, code: audit_diverted}
+            exp_annotations:
+              summary: "a has the problem audit_diverted."
+              action: "Run `ringfort health`, and follow its advice."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_limit_used_ratio{job="ringfort", instance="a", limit="table_names"}', values: 0.79x5 0.8x10}
+    alert_rule_test:
+      - {alertname: RingfortLimitNear, eval_time: 10m}
+      - alertname: RingfortLimitNear
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, limit: table_names}
+            exp_annotations:
+              summary: "80% of the fixed limit for table_names is used."
+              action: "Run `ringfort health`, and follow its advice."
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_backup_unreadable_tables{job="node", cluster="prod"}', values: 0 1}
+    alert_rule_test:
+      - {alertname: RingfortBackupIncomplete, eval_time: 0m}
+      - alertname: RingfortBackupIncomplete
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: prod}
+            exp_annotations:
+              summary: "The last backup of prod lacks tables whose plugins were missing or disabled."
+              action: "Fix the plugins that `ringfort health` names, and take another backup."
   - interval: 1m
     input_series:
       - {series: 'ringfort_moving{job="ringfort", instance="a"}', values: 0 1x730}

@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the keys of {{ $labels.table }} have too few replicas for {{ $labels.request }} requests."
-          action: "Run `ringfort health`, and bring back the nodes that it names."
+          action: "Run `ringfort health`, and fix the nodes or plugins that it names."
       # The majority's view counts, so that a single partitioned node does not raise this alert for all the others.
       - alert: RingfortNodeDead
         expr: avg by (job, member) (ringfort_member_up) <= 0.5
@@ -18,19 +18,39 @@ groups:
         annotations:
           summary: "The other nodes cannot reach {{ $labels.member }}."
           action: "Start it again, or replace it."
+      # These two rules count the errors that clients get, whatever the cause. Like `ringfort health`, the first one judges each node by its own clients.
       - alert: RingfortRequestsFail
         expr: |
-          sum by (job) (
-            rate(ringfort_quorum_failures_total[5m]) + rate(ringfort_request_timeouts_total[5m])
-            + rate(ringfort_full_refusals_total[5m]) + rate(ringfort_requests_refused_total[5m])
-          ) / (
-            sum by (job) (rate(ringfort_coordinated_requests_total[5m])) + sum by (job) (rate(ringfort_requests_refused_total[5m]))
-          ) > 0.01
+          max by (job) (
+            sum by (job, instance) (rate(ringfort_client_errors_total{kind="failed"}[2m]))
+            / sum by (job, instance) (rate(ringfort_client_requests_total[2m])) > 0.01
+          )
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests fail."
-          action: "Run `ringfort health`. If the cluster is healthy, it is overloaded."
+          summary: "{{ $value | humanizePercentage }} of the requests to a node fail."
+          action: "Run `ringfort health`, which names the nodes and the error."
+      - alert: RingfortClientErrors
+        expr: sum by (job, code) (rate(ringfort_client_errors_total[2m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Valid requests keep getting {{ $labels.code }}."
+          action: "Run `ringfort health`, and look up the code in docs/troubleshooting.md."
+      - alert: RingfortSplitBrain
+        expr: max by (job) (ringfort_node_problem{code="cluster_split"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster is split, and both sides acknowledge writes."
+          action: "Run `ringfort health`, and follow its advice."
+      - alert: RingfortLimitNear
+        expr: max by (job, limit) (ringfort_limit_used_ratio) >= 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the fixed limit for {{ $labels.limit }} is used."
+          action: "Run `ringfort health`, and follow its advice."
       - alert: RingfortChangeDoesNotEnd
         expr: max by (job) (ringfort_moving) == 1
         for: 12h
@@ -90,6 +110,25 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} rejects new values, because its disk is full."
           action: "Add space, or delete items and run `ringfort compaction start` there."
+      - alert: RingfortAuditBehind
+        expr: ringfort_node_problem{code="audit_behind"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} rejects audited requests, because it cannot write its audit log."
+          action: "Check whether the disk of `audit.file` is full or hangs."
+      # Every problem that `ringfort health` reports for a node, except for those that have their own rules or are a normal part of a restart.
+      - alert: RingfortNodeProblem
+        expr: |
+          ringfort_node_problem{
+            code!~"cluster_split|audit_behind|disk_full|disk_low|data_damaged|clock_off|engine_closed|engine_full|hook_behind",
+            code!~"compaction_off|repair_off|certificate_expires|tombstones_blocked|node_rebuilding|node_stopping|catching_up"
+          } == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the problem {{ $labels.code }}."
+          action: "Run `ringfort health`, and follow its advice."
       - alert: RingfortDataDamaged
         expr: ringfort_damaged_ranges + ringfort_lost_partitions > 0
         for: 5m
@@ -182,6 +221,12 @@ groups:
         annotations:
           summary: "The last backup of {{ $labels.cluster }} may lack writes."
           action: "Bring back the nodes that `ringfort health` names, and take another backup."
+      - alert: RingfortBackupIncomplete
+        expr: max by (cluster) (ringfort_backup_unreadable_tables) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.cluster }} lacks tables whose plugins were missing or disabled."
+          action: "Fix the plugins that `ringfort health` names, and take another backup."
       - alert: RingfortBackupJobTooOld
         expr: time() - max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~"ringfort.*-backup"}) > 30 * 3600
         labels: {severity: warning}

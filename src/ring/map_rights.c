@@ -59,7 +59,7 @@ void rf_map_receipt_name(const char *name, struct rf_slice text,
 
 /* ---- The next map --------------------------------------------------------------------------- */
 
-static size_t size_of(const struct rf_map *map)
+size_t rf_map_rights_bytes(const struct rf_map *map)
 {
     size_t bytes = 0;
     for (uint32_t i = 0; i < map->n_rights; i++) {
@@ -131,7 +131,7 @@ static const char *set_text(struct rf_map *map, const char *name, struct rf_slic
     bool                 is_restore = strcmp(name, RF_RIGHTS_RESTORES) == 0;
     size_t               more = OVERHEAD + strlen(name) + text.size;
     if (text.size > RF_RIGHT_TEXT_MAX ||
-        (size_of(map) + more > RF_RIGHTS_BYTES_MAX && !is_restore)) {
+        (rf_map_rights_bytes(map) + more > RF_RIGHTS_BYTES_MAX && !is_restore)) {
         return "the cluster has too many roles and tokens: together they may have 128 KiB. Remove "
                "those that nobody uses";
     }

@@ -33,6 +33,8 @@ struct rf_map_right {
 uint64_t rf_map_right_digest(const struct rf_map *map, const char *name);
 /* The text of this name, borrowed; empty: there is none. */
 struct rf_slice rf_map_right_text(const struct rf_map *map, const char *name);
+/* The bytes that count towards RF_RIGHTS_BYTES_MAX. */
+size_t rf_map_rights_bytes(const struct rf_map *map);
 /* The number in RF_RIGHTS_RESTORES; 0 without that entry. */
 uint64_t rf_map_restores(const struct rf_map *map);
 /* Is the entry neither a role nor a token, but RF_RIGHTS_RESTORES or a receipt? */

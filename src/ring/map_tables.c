@@ -7,7 +7,6 @@
 #include "store_api/store_op.h"
 
 #define DEFINED_FORMAT 2u /* of the file; the first one has no number, and ends with the tables */
-#define INCARNATIONS_MAX 65535u
 static const char too_many[] =
     "the cluster has had 4096 names of tables, and never forgets one: use the name of a table that "
     "was dropped";
@@ -50,8 +49,7 @@ bool rf_map_has_dropped(const struct rf_map *map, uint64_t table)
 
 /* ---- The next map --------------------------------------------------------------------------- */
 
-/* @param of_files those of table files; else all others */
-static size_t text_bytes(const struct rf_map *map, bool of_files)
+size_t rf_map_text_bytes(const struct rf_map *map, bool of_files)
 {
     size_t bytes = 0;
     for (uint32_t t = 0; t < map->n_tables; t++) {
@@ -87,7 +85,7 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
     struct rf_map_table *table = find(map, name);
     rf_assert(name[0] != 0 && text.size != 0);
     if (text.size > RF_TABLE_TEXT_MAX ||
-        text_bytes(map, false) + text.size >
+        rf_map_text_bytes(map, false) + text.size >
             (of_restore ? RF_RESTORED_TEXTS_MAX : RF_TABLE_TEXTS_MAX)) {
         return "the definitions of all tables are too long; leave out comments and values that are "
                "defaults";
@@ -99,7 +97,7 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
     if (table == NULL && map->n_tables == RF_MAP_TABLES_MAX) {
         return too_many;
     }
-    if (again && table->incarnation == INCARNATIONS_MAX) {
+    if (again && table->incarnation == RF_INCARNATIONS_MAX) {
         return "tables of this name were dropped too often: use another name";
     }
     struct rf_blob *blob = rf_blob_copy(text);
@@ -124,7 +122,7 @@ const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice
         return "data is being streamed to other nodes; try again when that is done, or cancel it";
     }
     if (text.size > RF_TABLE_TEXT_MAX ||
-        text_bytes(map, false) + present.size + text.size > RF_TABLE_TEXTS_MAX) {
+        rf_map_text_bytes(map, false) + present.size + text.size > RF_TABLE_TEXTS_MAX) {
         return "the definitions of all tables are too long; leave out comments and values that are "
                "defaults";
     }
@@ -214,7 +212,7 @@ static bool is_edited(const struct rf_map_table *table, const struct rf_map_tabl
 
 bool rf_map_adopt(struct rf_map *map, const struct rf_map_table *files, uint32_t n, bool edits)
 {
-    size_t bytes = text_bytes(map, true);
+    size_t bytes = rf_map_text_bytes(map, true);
     bool   changed = false;
     for (const struct rf_map_table *file = files; file != files + n; file++) {
         struct rf_map_table *table = find(map, file->name);
@@ -348,7 +346,8 @@ struct rf_result rf_map_tables_decode(struct rf_reader *reader, struct rf_map *r
         uint64_t        next_places = rf_get_u64(reader);
         if (reader->bad || (text.size == 0 && next.size != 0) || next.size > RF_TABLE_TEXT_MAX ||
             name[0] == 0 || !rf_name_check(name) || !is_unique(ret_map, names) ||
-            incarnation == 0 || incarnation > INCARNATIONS_MAX || text.size > RF_TABLE_TEXT_MAX) {
+            incarnation == 0 || incarnation > RF_INCARNATIONS_MAX ||
+            text.size > RF_TABLE_TEXT_MAX) {
             rf_map_tables_fini(ret_map);
             return rf_result(RF_CORRUPT);
         }
@@ -419,7 +418,7 @@ void rf_map_tables_write(struct rf_buf *buf, const struct rf_map *map)
 {
     struct rf_buf tables = {0};
     rf_map_tables_encode(&tables, map);
-    if (text_bytes(map, true) != 0) {
+    if (rf_map_text_bytes(map, true) != 0) {
         rf_put_u8(&tables, DEFINED_FORMAT);
         rf_map_sources_encode(&tables, map);
     }

@@ -14,6 +14,7 @@
 /* For a restore, in place of RF_TABLE_TEXTS_MAX: it applies the definitions of both kinds, each with its progress. */
 #define RF_RESTORED_TEXTS_MAX 1048576u
 #define RF_MAP_TABLES_MAX 4096u /* with those that were dropped */
+#define RF_INCARNATIONS_MAX 65535u
 
 /* A table that operators have defined while the cluster ran, or that a member has as a file. Those that were dropped stay in the map, so that their rows
  * never return, also when a table of the same name is made again. */
@@ -59,6 +60,8 @@ const struct rf_map_table *rf_map_table(const struct rf_map *map, const char *na
 uint64_t rf_map_table_digest(const struct rf_map *map, const char *name);
 /* The same, without the search for the name. */
 uint64_t rf_map_definition_digest(const struct rf_map_table *table);
+/* Bytes of the definitions. @param of_files those of table files; else all others */
+size_t rf_map_text_bytes(const struct rf_map *map, bool of_files);
 /* Was the table with this id dropped? */
 bool rf_map_has_dropped(const struct rf_map *map, uint64_t table);
 

@@ -322,6 +322,7 @@ struct rf_store_stats {
     uint64_t lost_partitions; /* gauge */
     uint64_t wal_groups, wal_bytes, wal_records, wal_recycled;
     uint64_t memtable_bytes, memtable_rows; /* gauges */
+    uint64_t snapshots_most;            /* gauge: the snapshots of the table that has the most */
     uint64_t snapshots, snapshot_bytes; /* gauges; their files may be in use by the table as well */
     uint64_t read_only; /* gauge, 1: the log failed; nothing is acknowledged any more */
 };

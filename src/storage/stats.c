@@ -110,6 +110,7 @@ static void add_jobs(struct rf_store_stats *stats, const struct rf_jobs *jobs)
         stats->snapshots += all->list[i].state == RF_SNAPSHOT_DONE;
         stats->snapshot_bytes += all->list[i].bytes;
     }
+    stats->snapshots_most = jobs->place->shard == 0 ? rf_snapshots_most(all) : 0;
 }
 
 static void add_log(struct rf_store_stats *stats, const struct rf_store *store)

@@ -1,10 +1,11 @@
 """Nodes with plugins that the test has built or taken away."""
+import itertools
 import shutil
 import subprocess
 
 import pytest
 
-from harness.cluster import BIN, ROOT
+from harness.cluster import BIN, ROOT, until
 from harness.edge import one_node
 
 PLUGINS = BIN.parent / "lib/ringfort/plugins"
@@ -14,6 +15,15 @@ CONFLICT = """
 static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
 { return rf_keep(out, in->n_values - 1); }
 RF_CONFLICT_PLUGIN("%(name)s", "1", .capabilities = RF_LATEST_WINS, .merge = %(merge)s);
+"""
+CRASHES = """
+#include <ringfort/plugin.h>
+static int32_t merge(const struct rf_conflict_in *in, struct rf_conflict_out *out)
+{
+    if (in->key.size != 0 && in->key.data[0] == '!') __builtin_trap();
+    return rf_put(out, "v", 1);
+}
+RF_CONFLICT_PLUGIN("conflict-crashes", "1", .capabilities = RF_MERGES, .merge = merge, .change = merge);
 """
 
 
@@ -86,6 +96,26 @@ def add_test_plugin(cluster, name):
     plugins.chmod(0o755)
     for node in cluster.nodes:
         node.configure({"plugins.dir": f'"{plugins}"'})
+
+
+def add_crashing_plugin(cluster):
+    """For a cluster that has not started: its nodes get `conflict-crashes`, a merging plugin that crashes on keys that begin with "!"."""
+    plugins = shutil.copytree(PLUGINS, cluster.dir / "plugins")
+    plugins.chmod(0o755)
+    subprocess.run(["gcc", "-shared", "-fPIC", f"-I{ROOT}/include", "-o", plugins / "conflict-crashes.so", "-x", "c", "-"], input=CRASHES,
+                   text=True, check=True)
+    for node in cluster.nodes:
+        node.configure({"plugins.dir": f'"{plugins}"'})
+
+
+def disable_crashing_plugin(cluster, table):
+    """Writes to the table until all nodes have disabled `conflict-crashes`."""
+    keys = itertools.count()
+
+    def is_off(node):
+        node.put(f"!{next(keys)}", "v", table=table)
+        return node.metric("ringfort_plugin_off") != 0
+    until(lambda: all([is_off(node) for node in cluster.nodes]), "all nodes have disabled the plugin")  # noqa: C419 (every node gets a write)
 
 
 def take_plugins(node, *missing):

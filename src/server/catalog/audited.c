@@ -55,3 +55,38 @@ bool rf_audit_is_evaded(const struct rf_audit_config *audit, const struct rf_tab
     return is_evaded || (before == NULL && source[0] != 0 && strcmp(after->table, trial) != 0 &&
                          is_audited_less(audit, after, source, ret_why));
 }
+
+static bool matches_any(const char *pattern, const struct rf_catalog *catalog)
+{
+    const struct rf_server_table *table = NULL;
+    bool                          found = false;
+    for (uint32_t at = 0; !found && (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
+        found = rf_name_matches(pattern, table->config.table);
+        for (uint32_t i = 0; i < table->config.restored_from.n && !found; i++) {
+            found = rf_name_matches(pattern, table->config.restored_from.list[i]);
+        }
+    }
+    return found;
+}
+
+static const char *find_unmatched(const struct rf_addresses *patterns,
+                                  const struct rf_catalog   *catalog)
+{
+    bool has_match = false;
+    for (uint32_t i = 0; i < patterns->n; i++) {
+        bool matches =
+            strcmp(patterns->list[i], "*") == 0 || matches_any(patterns->list[i], catalog);
+        if (!matches && strchr(patterns->list[i], '*') == NULL) {
+            return patterns->list[i];
+        }
+        has_match = has_match || matches;
+    }
+    return has_match || patterns->n == 0 ? NULL : patterns->list[0];
+}
+
+const char *rf_audit_find_unmatched(const struct rf_audit_config *audit,
+                                    const struct rf_catalog      *catalog)
+{
+    const char *found = find_unmatched(&audit->read, catalog);
+    return found != NULL ? found : find_unmatched(&audit->write, catalog);
+}

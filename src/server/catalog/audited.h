@@ -4,6 +4,7 @@
 #define RF_SERVER_CATALOG_AUDITED_H
 
 #include "config/table_config.h"
+#include "server/catalog/catalog.h"
 
 /* Does a pattern match the table, or a table from which it was restored?
  * @param patterns audit.read or audit.write
@@ -15,5 +16,9 @@ bool rf_audit_covers(const struct rf_addresses *patterns, const char *table,
  * @param before the current definition; NULL for a new table */
 bool rf_audit_is_evaded(const struct rf_audit_config *audit, const struct rf_table_config *before,
                         const struct rf_table_config *after, char ret_why[320]);
+/* Returns an entry of audit.read or audit.write that is probably a mistake, or NULL. That is a name that matches no table, or a pattern in a list
+ * that matches none at all. Other patterns may be meant for future tables. The result borrows from `audit`. */
+const char *rf_audit_find_unmatched(const struct rf_audit_config *audit,
+                                    const struct rf_catalog      *catalog);
 
 #endif

@@ -14,6 +14,7 @@
 #include "server/host/shard/hot_keys.h"
 #include "server/host/shard/large_groups.h"
 #include "server/host/shard/large_writes.h"
+#include "server/host/shard/outcomes.h"
 #include "server/host/threads/scheduling.h"
 #include "server/host/shard/shard_log.h"
 #include "server/host/server.h"
@@ -27,6 +28,7 @@ struct rf_shard_host;
 struct rf_shard_host_stats {
     struct rf_shard_stats shard;
     struct rf_store_stats store;
+    struct rf_outcomes    outcomes;
     uint64_t              http_by_class[6];
     uint64_t              log_rests, job_rests;
     uint64_t              refused; /* requests that were turned away */

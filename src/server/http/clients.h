@@ -3,6 +3,7 @@
 #define RF_SERVER_HTTP_CLIENTS_H
 
 #include "io/listener.h"
+#include "server/host/shard/outcomes.h"
 #include "server/http/usage.h"
 
 #define RF_LISTED_TABLES 61u
@@ -95,6 +96,7 @@ struct rf_clients {
     uint64_t                swept_us, sweep_due_us;
     uint64_t                request_number;
     struct rf_usage         usage;
+    struct rf_outcomes      outcomes;
     struct rf_crowd         crowd;
     struct rf_http_watches *watches; /* the long polls (watch.c) */
     struct rf_updates       updates;

@@ -295,6 +295,7 @@ static bool apply_limit(struct rf_http_conn *http, uint32_t before, uint32_t max
 {
     http->only_refused = http->only_refused || before >= max;
     if (before >= max + max / 8 + 16) {
+        rf_outcomes_add(&http->host->clients->outcomes, RF_OVERLOADED);
         rf_conn_close(http->conn, "too many connections");
     }
     return before >= max;
@@ -575,6 +576,7 @@ static void release_clients(struct rf_shard_host *host)
 static void count_answers(const struct rf_shard_host *host, struct rf_shard_host_stats *stats)
 {
     stats->refused = host->clients->crowd.refused;
+    stats->outcomes = host->clients->outcomes;
     stats->limited = host->clients->quota.refused;
     stats->updates = host->clients->updates.count;
     stats->update_writes = host->clients->updates.writes;

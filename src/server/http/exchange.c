@@ -15,6 +15,7 @@
 #include "server/http/connection.h"
 #include "server/http/cors.h"
 #include "server/http/events.h"
+#include "server/http/outcome.h"
 
 /* Ended exchanges that a thread keeps. They are too large for the allocator's lists per thread. A build with ASan keeps none, so
  * that it finds each use of an ended one. */
@@ -326,6 +327,7 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
     if (status >= 400) {
         rf_usage_refusal(&host->clients->usage, exchange->principal, status);
     }
+    rf_outcome_count(exchange, status, body);
     rf_audit_result(exchange, status);
     rf_audit_end(exchange, status);
     exchange->done = !exchange->flows;
@@ -411,6 +413,7 @@ void rf_exchange_problem(struct rf_exchange *exchange, enum rf_rc rc, const char
     if (extra == NULL) {
         extra = may_write(exchange) ? RF_NOT_APPLIED : "";
     }
+    exchange->problem = rc;
     rf_exchange_log_problem(exchange, rc, detail, id);
     rf_problem_json(&body, rc, detail, id, rf_slice_str(extra));
     rf_exchange_answer(exchange, rf_rc_http(rc), "application/problem+json", rf_buf_slice(&body),

@@ -47,6 +47,7 @@ struct rf_item_op {
                                          /* In a batch: */
     const struct rf_item_op *after;      /* an earlier one on the same item; NULL: there is none */
     uint32_t                 audit_note; /* audit_lines.h */
+    enum rf_rc               problem;    /* the error in its result; RF_OK: none */
     size_t                   result_at, result_size; /* in batch.results of the exchange */
 };
 
@@ -95,6 +96,7 @@ struct rf_exchange {
     struct rf_slice               body;            /* valid until the handler returns */
     struct rf_slice     captured[RF_CAPTURES_MAX]; /* parts of the path for {…} of the route */
     enum rf_http_method method;
+    enum rf_rc          problem; /* the error that this node has responded with; RF_OK: none */
     bool                keep_alive, keep_alive_asked;
     bool                limited; /* refused for a rate: clients.quota of the host says which */
     bool

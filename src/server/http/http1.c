@@ -217,6 +217,7 @@ static size_t refuse_head(struct rf_exchange *exchange, struct rf_slice bytes, e
 static void answer_refusal(struct rf_http_conn *http)
 {
     http->host->clients->by_class[5]++;
+    rf_outcomes_add(&http->host->clients->outcomes, RF_OVERLOADED);
     if (http->last != NULL) {
         http->last->n_refusals++;
         http->n_refusals++;

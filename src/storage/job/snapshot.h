@@ -102,6 +102,8 @@ void                        rf_snapshots_close(struct rf_snapshots *self);
  * (RF_SNAPSHOTS_MAX); RF_DISK_RESERVE (the disk is full); RF_IO_ERROR (read-only); RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_snapshot_create(struct rf_snapshots              *self,
                                                const struct rf_snapshot_request *request);
+/* The number of snapshots of the table that has the most. */
+uint32_t rf_snapshots_most(const struct rf_snapshots *self);
 /* Begins to remove one. RF_OK; RF_NOT_FOUND; RF_CONFLICT (it is being taken or removed); RF_IO_ERROR
  * (read-only: nothing is removed any more). */
 RF_CHECKED struct rf_result rf_snapshot_remove(struct rf_snapshots *self, const char *name);

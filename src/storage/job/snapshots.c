@@ -65,6 +65,21 @@ static uint32_t count_of_table(const struct rf_snapshots *self, const char *tabl
     return n;
 }
 
+uint32_t rf_snapshots_most(const struct rf_snapshots *self)
+{
+    uint32_t most = 0;
+    for (uint32_t i = 0; i < self->n; i++) {
+        /* Counting takes a pass over the list, so do it only at a table's first snapshot. */
+        uint32_t first = 0;
+        while (strcmp(self->list[first].table, self->list[i].table) != 0) {
+            first++;
+        }
+        uint32_t n = first == i ? count_of_table(self, self->list[i].table) : 0;
+        most = n > most ? n : most;
+    }
+    return most;
+}
+
 /* NULL without memory. */
 static struct rf_snapshot_info *add(struct rf_snapshots *self, const char *name)
 {

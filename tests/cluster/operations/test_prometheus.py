@@ -2,42 +2,20 @@
 import functools
 import http.server
 import json
-import pathlib
 import re
-import shutil
 import subprocess
 import threading
 
 import pytest
-import requests
 from harness.backups import backup
-from harness.cluster import Cluster, attempt, free_ports, until
+from harness.cluster import Cluster, until
+from harness.prometheus import ETC, RULES, scraped
 from harness.regions import replication
 from harness.tables import make_table
 
 pytestmark = pytest.mark.needs("prometheus")
-ETC = pathlib.Path(__file__).parents[3] / "etc"
-RULES = (ETC / "alerts.yml").read_text()
 ALERTS = set(re.findall(r"- alert: (\w+)", RULES))
 DASHBOARD = json.loads((ETC / "grafana.json").read_text())
-VARIABLES = {"$job": "ringfort", "$instance": ".*", "$__rate_interval": "1m"}
-
-
-class Prometheus:
-    def __init__(self, cluster, port):
-        self.cluster, self.url, self.session = cluster, f"http://127.0.0.1:{port}", requests.Session()
-        self.session.trust_env = False
-
-    def ask(self, path, **params):
-        answer = self.session.get(f"{self.url}/api/v1/{path}", params=params, timeout=30)
-        assert answer.ok, f"{params}: {answer.text}"
-        return answer.json()["data"]
-
-    def series(self, query):
-        """The labels of the results that are numbers."""
-        for name, value in VARIABLES.items():
-            query = query.replace(name, value)
-        return [one["metric"] for one in self.ask("query", query=query)["result"] if one["value"][1] != "NaN"]
 
 
 @pytest.fixture(scope="module")
@@ -52,31 +30,17 @@ def text_files(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory, text_files):
-    """It runs with etc/prometheus.yml, in which only paths and targets are changed, and a token of the role monitor.
-    The cluster has a table with a hook and an engine, one with copies in a second region, and a backup."""
-    home, port = tmp_path_factory.mktemp("prometheus"), free_ports(1)
+    """The cluster has a table with a hook and an engine, one with copies in a second region, and a backup."""
+    home = tmp_path_factory.mktemp("prometheus")
     with Cluster(settings={"plugins.allow_io": "true"}) as cluster:
         make_table(cluster, "carts", "hooks: [{plugin: hook-changelog}]", "storage: {plugin: storage-memory}")
         for _ in range(2):
             cluster.add("--region", "us")
         make_table(cluster, "orders", replication("main", main=3, us=2))
-        (home / "ringfort.token").write_text(cluster.ask(cluster.nodes[0], "token", "create", "prometheus", "--role", "monitor"))
-        shutil.copy(cluster.dir / "ca.crt", home / "ringfort-ca.crt")
-        shutil.copy(ETC / "alerts.yml", home)
-        config = (ETC / "prometheus.yml").read_text().replace("/etc/prometheus", str(home))
-        config = re.sub(r"targets: .*", f"targets: {[f'127.0.0.1:{node.port}' for node in cluster.nodes]}", config)
         backup("create", "--to", home / "repository", "--metrics-file", text_files[0] / "backup.txt", cluster=cluster)
-        config += f"  - {{job_name: node, scrape_interval: 2s, metrics_path: /backup.txt, static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]}}\n"
-        (home / "prometheus.yml").write_text(config)
-        with subprocess.Popen(["prometheus", f"--config.file={home}/prometheus.yml", f"--storage.tsdb.path={home}/data",
-                               f"--web.listen-address=127.0.0.1:{port}", "--log.level=warn"]) as process:
-            try:
-                one = Prometheus(cluster, port)
-                until(lambda: attempt(one.session.get, f"{one.url}/-/ready", timeout=30), "Prometheus is ready")
-                until(lambda: len(one.series("up == 1")) == 6, lambda: f"all nodes and the backup's file are scraped: {one.ask('targets')}")
-                yield one
-            finally:
-                process.kill()
+        job = f"  - {{job_name: node, scrape_interval: 2s, metrics_path: /backup.txt, static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]}}\n"
+        with scraped(cluster, home, job) as one:
+            yield one
 
 
 def test_rules_fire():

@@ -276,7 +276,8 @@ def test_a_region_is_given_up_and_never_returns():
         assert [first.request("GET", f"/health/cluster?for={what}").ok for what in ("read", "write")] == [True, False]
         cluster.ask(first, "cluster", "remove", "--region", "za")
         until(lambda: patch(first, "n", COUNT, table="orders"), "us is the home")
-        assert strong(first, "k", "orders") == b"v" and problems(first).keys() == {"region_lacks_nodes"}
+        assert strong(first, "k", "orders") == b"v"
+        until(lambda: problems(first).keys() == {"region_lacks_nodes"}, lambda: f"the failed updates are forgotten: {problems(first)}")
         redefine(first, "orders", replication("za", us=2, eu=2, za=2), "ttl: 1d")
         launch(lost[0])
         until(lambda: readiness(lost[0]) == "left", "the old node hears of it")

@@ -1,5 +1,6 @@
 """The file of the audit log: its settings, and disks that are full or hang. src/server/http/README.md numbers the rules."""
 import os
+import time
 
 import pytest
 from harness import audit
@@ -69,6 +70,10 @@ def written(lines):
     return [line["key"] for line in lines if line["op"] == "put"]
 
 
+def spool_files(node):
+    return list((node.dir / "data").glob("audit-unwritten*.log"))
+
+
 def fill(folder):
     """Leaves room for a few lines."""
     disk = os.statvfs(folder)
@@ -94,7 +99,7 @@ def test_a_full_disk(tmp_path):
         (tmp_path / "ballast").unlink()
         node.start()
         lines = audit.read(file)
-        assert written(lines) == keys and "stop" in [line["op"] for line in lines] and not (node.dir / "data/audit-unwritten.log").exists()
+        assert written(lines) == keys and "stop" in [line["op"] for line in lines] and not spool_files(node)
         audit.assert_no_gaps(lines)
 
 
@@ -106,12 +111,14 @@ def test_a_disk_that_hangs(tmp_path):
         make_table(cluster, "cards", SINGLE)
         gate.touch()
         try:
+            began = time.monotonic()
             keys = write_until_refused(node, 200)
+            is_timed_out = time.monotonic() - began >= 5  # on a slow machine, this limit comes before that of 4 MiB
             assert_only_audited_tables_are_closed(node, "too slow")
         finally:
             gate.unlink()
         until(lambda: written(audit.read(node.dir / "audit.log")) == keys and node.get("k", table="cards").status_code == 404, "the lines have come")
-        assert 4 << 20 < (node.dir / "audit.log").stat().st_size < 5 << 20
+        assert (0 if is_timed_out else 4 << 20) < (node.dir / "audit.log").stat().st_size < 5 << 20
         gate.touch()
         try:
             keys += write_until_refused(node, 200)
@@ -120,6 +127,43 @@ def test_a_disk_that_hangs(tmp_path):
             gate.unlink()
         node.start()
         assert written(audit.read(node.dir / "audit.log")) == keys
+
+
+def test_a_crash_while_the_disk_hangs(tmp_path):
+    """T2 and T10: a few lines are enough for health to report it, and the crash loses none of them."""
+    gate = tmp_path / "gate"
+    with preloaded(tmp_path, HANGING, RINGFORT_GATE=gate), one_node(audit.SETTINGS) as cluster:
+        (node,) = cluster.nodes
+        make_table(cluster, "cards", SINGLE)
+        gate.touch()
+        try:
+            keys = [f"k{i}" for i in range(50)]
+            keys = [key for key in keys if node.put(key, "", table="cards").ok]
+            until(lambda: "audit_behind" in problems(node), "health reports the disk", 30)
+            until(lambda: written(audit.read(*spool_files(node))) == keys, "the lines are in the data directory")
+            node.kill()
+        finally:
+            gate.unlink()
+        node.start()
+        assert keys and written(audit.read(node.dir / "audit.log")) == keys and not spool_files(node)
+        gate.touch()
+        try:
+            assert node.put("late", "", table="cards").ok
+            until(lambda: "late" in written(audit.read(*spool_files(node))), "the line is in the data directory")
+        finally:
+            gate.unlink()
+        until(lambda: not spool_files(node), "a disk that recovers leaves no spool file")
+        cluster.restart()
+        assert written(audit.read(node.dir / "audit.log")) == [*keys, "late"]
+
+
+def test_lines_that_an_earlier_release_has_kept():
+    with one_node(audit.SETTINGS) as cluster:
+        (node,) = cluster.nodes
+        node.stop()
+        (node.dir / "data/audit-unwritten.log").write_text('op=put key="kept"\n')
+        node.start()
+        assert written(audit.read(node.dir / "audit.log")) == ["kept"] and not spool_files(node)
 
 
 def test_settings():

@@ -304,6 +304,37 @@ static void put_requests(struct rf_buf *body, const struct rf_shard_host_stats *
     sample(body, "ringfort_replica_operations_total", "{op=\"read\"}", shard->replica_reads);
 }
 
+static void put_outcomes(struct rf_buf *body, const struct rf_outcomes *outcomes)
+{
+    rf_api_metric(body, "ringfort_client_requests_total",
+                  "Item requests from this node's clients; each operation of a batch counts.",
+                  outcomes->total);
+    rf_api_metric_family(
+        body, "ringfort_client_errors_total",
+        "Valid item requests that got this error. The kind is failed if the cluster could not serve them, and "
+        "rejected for configured limits and for nodes that start or stop.");
+    /* All series exist from the start, because rate() misses the increase with which a series first appears. */
+    for (enum rf_rc rc = RF_OK; rc < RF_RC_COUNT; rc++) {
+        if (rf_outcome_of(rc) != RF_OUTCOME_SERVED) {
+            rf_buf_printf(body, "ringfort_client_errors_total{code=\"%s\",kind=\"%s\"} %llu\n",
+                          rf_rc_code(rc),
+                          rf_outcome_of(rc) == RF_OUTCOME_FAILED ? "failed" : "rejected",
+                          (unsigned long long)outcomes->by_code[rc]);
+        }
+    }
+}
+
+static void put_limits(struct rf_buf *body, const struct rf_limits *limits)
+{
+    rf_api_metric_family(body, "ringfort_limit_used_ratio",
+                         "Share of a fixed limit that is in use.");
+    for (enum rf_limit l = 0; l < RF_LIMITS; l++) {
+        rf_buf_printf(body, "ringfort_limit_used_ratio{limit=\"%s\"} %.6g\n",
+                      rf_limit_infos[l].name,
+                      (double)atomic_load(&limits->used[l]) / rf_limit_infos[l].max);
+    }
+}
+
 /* The text of a label. Names of tokens may have any character. */
 static void put_label(struct rf_buf *body, const char *name, const char *value)
 {
@@ -616,6 +647,8 @@ static void answer_metrics(struct rf_exchange *exchange)
     rf_buf_append_str(&body, "ringfort_build_info{version=\"" RF_VERSION "\"} 1\n");
     put_cluster(&body, exchange->host, stats.store.expired_hints);
     rf_verdict_put_metrics(&body, exchange->host);
+    put_outcomes(&body, &stats.outcomes);
+    put_limits(&body, &exchange->host->base.server->control->reports.meter.limits);
     put_requests(&body, &stats);
     put_usage(&body, exchange->host->base.server);
     put_refusals(&body, exchange->host->base.server);

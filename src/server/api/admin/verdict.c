@@ -54,7 +54,18 @@ static const struct trouble {
     {RF_ALARM_AUDIT_BEHIND, "audit_behind", "cannot write its audit log",
      "cannot write their audit logs",
      "@ rejects requests for audited tables, and administrative calls except on its unix "
-     "socket. Make room for `audit.file` there; the log (`audit_behind`) names the cause."},
+     "socket. The disk of `audit.file` is full or hangs; the log (`audit_behind`) names the cause."},
+    {RF_ALARM_AUDIT_DIVERTED, "audit_diverted", "cannot open its audit log after a rotation",
+     "cannot open their audit logs after a rotation",
+     "The node may not write the new `audit.file`, usually because logrotate has created it for another user. "
+     "Until it can, @ writes to a file with the same name and `" RF_AUDIT_FALLBACK
+     "`. Delete the new file, and use `nocreate` in the "
+     "logrotate rule. The log (`audit_diverted`) has the error."},
+    {RF_ALARM_AUDIT_NO_TABLE, "audit_no_table",
+     "is configured to audit a table that does not exist",
+     "are configured to audit tables that do not exist",
+     "A name in `audit.read` or `audit.write` matches no table; the log of @ (`audit_no_table`) has it. Names are case-sensitive. "
+     "Correct it and run `ringfort config reload`, or create the table."},
     {RF_ALARM_CLOCK_TIE, "clocks_tied", "sees a tie between two groups of clocks",
      "see a tie between two groups of clocks",
      "No majority agrees on the time, so a lock may have two holders. Check NTP on @."},
@@ -86,6 +97,9 @@ static const struct trouble {
     {RF_ALARM_ENGINE_UNSAVED, "no_room_to_save", "has no disk space to save the rows",
      "have no disk space to save the rows",
      "They are in memory, and a stop of @ may drop them. Add space, or stop one node at a time, and wait until its /health/ready is 200."},
+    {RF_ALARM_TABLE_UNUSABLE, "table_unusable", "cannot serve the items", "cannot serve the items",
+     "A conflict or placement plugin is missing or disabled; `ringfort plugin ls` on @ has the cause. Install a working "
+     "version and run `ringfort plugin reload`, or try the same one again with `ringfort plugin enable`."},
     {RF_ALARM_PLUGIN, "plugin_problem", "has a table whose plugin is missing or disabled",
      "have tables whose plugins are missing or disabled",
      "`ringfort status` on @ names the table and the cause."},
@@ -132,9 +146,12 @@ struct member_alarm {
 };
 
 struct verdict {
-    const struct rf_shard  *shard;
-    const struct rf_view   *view; /* NULL if the node has no view yet */
-    uint32_t                n_members, n_tables;
+    const struct rf_shard *shard;
+    const struct rf_view  *view; /* NULL if the node has no view yet */
+    uint32_t               n_members, n_tables;
+    /* The tables of the view, followed by those that it lacks because this node cannot load their plugins. */
+    const struct rf_table **all;
+    uint64_t               *facts;             /* RF_FIGURE_ALARMS as reported, by node index */
     uint64_t               *troubles;          /* problem flags by node index */
     struct rf_availability *tables;            /* by table index */
     struct rf_buf           table_alarms;      /* struct member_alarm */
@@ -144,6 +161,7 @@ struct verdict {
     bool                    restoring;         /* some table is closed for a restore */
     /* Some table has more replicas in a region than the region has nodes. */
     bool       is_short;
+    uint64_t   any_fact;      /* union of all nodes' `facts` */
     uint32_t   n_nodes, n_up; /* excluding nodes that have left */
     enum level level;
 };
@@ -187,6 +205,8 @@ static uint64_t find_troubles(struct verdict *verdict, struct rf_shard_host *hos
         const struct member_alarm alarm = {m, figures.tables[t]};
         rf_buf_append(&verdict->table_alarms, &alarm, sizeof(alarm));
     }
+    verdict->facts[m] = figures.of[RF_FIGURE_ALARMS];
+    verdict->any_fact |= verdict->facts[m];
     bool is_self = member->node == rf_db_node(host->base.server->db);
     return (figures.of[RF_FIGURE_ALARMS] & UINT32_MAX) |
            (is_self && has_own_loss(host->base.server) ? RF_ALARM_DAMAGED : 0) |
@@ -272,21 +292,71 @@ static const struct member_alarm *next_alarm(const struct verdict *verdict, uint
     return NULL;
 }
 
-/* Returns the index of the first region with fewer nodes than the table's replication factor there, or regions.n if there is none. */
-static uint32_t find_short_region(const struct rf_table *table)
+/* Returns the union of all nodes' alarms about this table. */
+static uint64_t alarms_of(const struct verdict *verdict, uint64_t table)
 {
-    uint32_t r = 0;
-    while (r < table->side[0].regions.n &&
-           table->side[0].all.in_region[r] == table->side[0].regions.copies[r]) {
-        r++;
+    const struct member_alarm *alarm = NULL;
+    uint64_t                   alarms = 0;
+    for (size_t at = 0; (alarm = next_alarm(verdict, table, &at)) != NULL;) {
+        alarms |= alarm->of.alarms;
     }
-    return r;
+    return alarms;
+}
+
+/* Returns true if a region has fewer nodes than the table's replication factor there. @param t the table's index */
+static bool is_short(const struct verdict *verdict, uint32_t t)
+{
+    const struct rf_side *side = &verdict->all[t]->side[0];
+    bool                  is = false;
+    for (uint32_t r = 0; t < verdict->view->n_tables && r < side->regions.n; r++) {
+        is = is || side->all.in_region[r] != side->regions.copies[r];
+    }
+    return is;
+}
+
+/* Computes the availability of a table whose placement this node does not know. It only detects that too few nodes are left for any key. */
+static struct rf_availability judge_unplaced(const struct verdict  *verdict,
+                                             const struct rf_table *table, const uint8_t *abilities)
+{
+    uint32_t n_readers = 0, n_writers = 0;
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        bool is_owner = rf_member_has_tokens(&verdict->view->ring->members[m]);
+        n_readers += is_owner && (abilities[m] & RF_ANSWERS_READS) != 0;
+        n_writers += is_owner && (abilities[m] & RF_TAKES_WRITES) != 0;
+    }
+    struct rf_availability found = {{
+        [RF_OUTAGE_READ] = n_readers == 0,
+        [RF_OUTAGE_STRONG] = n_readers == 0 || n_readers < table->side[0].read_quorum,
+        [RF_OUTAGE_WRITE] = n_writers == 0 || n_writers < table->side[0].write_quorum,
+    }};
+    found.lost[RF_OUTAGE_COPY] = found.lost[RF_OUTAGE_STRONG] + found.lost[RF_OUTAGE_WRITE] > 0;
+    return found;
+}
+
+/* Returns false if no live node in this region can use the table. Otherwise those that cannot use it forward their requests to one that can. */
+static bool has_coordinator(const struct verdict *verdict, uint64_t table)
+{
+    const struct rf_ring      *ring = verdict->view->ring;
+    const struct member_alarm *alarm = NULL;
+    uint32_t                   n_unusable = 0, n_live = 0;
+    for (size_t at = 0; (alarm = next_alarm(verdict, table, &at)) != NULL;) {
+        n_unusable += (alarm->of.alarms & RF_ALARM_TABLE_UNUSABLE) != 0 &&
+                      ring->regions[alarm->member] == ring->own_region;
+    }
+    for (uint32_t m = 0; m < verdict->n_members && n_unusable != 0; m++) {
+        n_live += is_node(verdict, m) && (verdict->troubles[m] & MISSING) == 0 &&
+                  ring->regions[m] == ring->own_region;
+    }
+    return n_unusable == 0 || n_live > n_unusable;
 }
 
 /* Computes a table's availability. @param abilities one entry per node, followed by scratch space of the same size */
 static struct rf_availability judge_table(const struct verdict  *verdict,
                                           const struct rf_table *table, uint8_t *abilities)
 {
+    if (!has_coordinator(verdict, table->id)) {
+        return (struct rf_availability){{1, 1, 1, 1}};
+    }
     const struct member_alarm *alarm = NULL;
     uint8_t *own = memcpy(abilities + verdict->n_members, abilities, verdict->n_members);
     for (size_t at = 0; (alarm = next_alarm(verdict, table->id, &at)) != NULL;) {
@@ -294,56 +364,102 @@ static struct rf_availability judge_table(const struct verdict  *verdict,
             (uint8_t)(RF_ABSTAINS |
                       ((alarm->of.severe & RF_ALARM_ENGINE_CLOSED) != 0 ? 0 : RF_ANSWERS_READS) |
                       ((alarm->of.severe & RF_ALARM_ENGINE_FULL) != 0 ? 0 : RF_TAKES_WRITES));
+        if ((alarm->of.severe & RF_ALARM_TABLE_UNUSABLE) != 0) {
+            own[alarm->member] = 0;
+        }
     }
-    return rf_availability_of(verdict->view, table, own);
+    bool is_placed =
+        table->side[0].serving != NULL ||
+        (rf_view_table_by_id(verdict->view, table->id) == table && rf_table_has_no_owner(table));
+    return is_placed ? rf_availability_of(verdict->view, table, own)
+                     : judge_unplaced(verdict, table, own);
 }
 
 static void fini_verdict(struct verdict *verdict)
 {
     rf_buf_fini(&verdict->table_alarms);
+    rf_mem_free((void *)verdict->all);
+    rf_mem_free(verdict->facts);
     rf_mem_free(verdict->troubles);
     rf_mem_free(verdict->tables);
+}
+
+/* Fills in verdict->all, which has room for `room` tables. */
+static void list_tables(struct verdict *verdict, const struct rf_catalog *catalog, uint32_t room)
+{
+    const struct rf_server_table *table = NULL;
+    for (; verdict->n_tables < verdict->view->n_tables; verdict->n_tables++) {
+        verdict->all[verdict->n_tables] = &verdict->view->tables[verdict->n_tables];
+    }
+    for (uint32_t at = 0; verdict->n_tables < room &&
+                          (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
+        if (table->problem[0] != 0 &&
+            rf_view_table(verdict->view, rf_slice_str(table->config.table)) == NULL) {
+            verdict->all[verdict->n_tables++] = &table->view;
+        }
+    }
+}
+
+static bool has_outage(const struct verdict *verdict)
+{
+    return (verdict->any_fact & RF_ALARM_REQUESTS_OUTAGE) != 0;
+}
+
+static enum level find_level(const struct verdict *verdict)
+{
+    uint64_t limits = ((UINT64_C(1) << RF_LIMITS) - 1) << RF_FACT_LIMITS_SHIFT;
+    if (verdict->cut_off.word != NULL || verdict->fails[RF_OUTAGE_READ] ||
+        verdict->fails[RF_OUTAGE_STRONG] || verdict->fails[RF_OUTAGE_WRITE] ||
+        has_outage(verdict)) {
+        return UNAVAILABLE;
+    }
+    return verdict->any != 0 || verdict->restoring || verdict->is_short ||
+                   (verdict->any_fact & (RF_ALARM_REQUESTS_FAIL | limits)) != 0
+               ? DEGRADED
+               : HEALTHY;
 }
 
 /* Computes the verdict. Returns false if out of memory; then there is nothing to free. */
 static bool init_verdict(struct verdict *verdict, struct rf_shard_host *host)
 {
-    const struct rf_view *view = rf_shard_view(host->shard);
+    const struct rf_view    *view = rf_shard_view(host->shard);
+    const struct rf_catalog *catalog = &host->base.server->catalog;
+    uint32_t                 room = view == NULL ? 0 : view->n_tables + rf_catalog_count(catalog);
     *verdict = (struct verdict){.shard = host->shard,
                                 .view = view,
                                 .n_members = view == NULL ? 0 : view->ring->n_members,
-                                .n_tables = view == NULL ? 0 : view->n_tables,
                                 .cut_off = rf_verdict_cut_off(host)};
     uint8_t *abilities = RF_NEW_ARRAY(uint8_t, 2 * verdict->n_members + 1);
     verdict->troubles = RF_NEW_ARRAY(uint64_t, verdict->n_members + 1);
-    verdict->tables = RF_NEW_ARRAY(struct rf_availability, verdict->n_tables + 1);
-    if (abilities == NULL || verdict->troubles == NULL || verdict->tables == NULL) {
+    verdict->facts = RF_NEW_ARRAY(uint64_t, verdict->n_members + 1);
+    verdict->all = RF_NEW_ARRAY(const struct rf_table *, room + 1);
+    verdict->tables = RF_NEW_ARRAY(struct rf_availability, room + 1);
+    if (abilities == NULL || verdict->troubles == NULL || verdict->facts == NULL ||
+        verdict->all == NULL || verdict->tables == NULL) {
         rf_mem_free(abilities);
         fini_verdict(verdict);
         return false;
+    }
+    if (view != NULL) {
+        list_tables(verdict, catalog, room);
     }
     judge_members(verdict, host, abilities);
     if (view != NULL && view->ring->has_regions) {
         judge_regions(verdict);
     }
-    for (uint32_t t = 0; view != NULL && t < view->n_tables; t++) {
-        if (view->tables[t].restoring) { /* no client uses the table yet */
+    for (uint32_t t = 0; t < verdict->n_tables; t++) {
+        if (verdict->all[t]->restoring) { /* no client uses the table yet */
             verdict->restoring = true;
             continue;
         }
-        verdict->is_short |=
-            find_short_region(&view->tables[t]) != view->tables[t].side[0].regions.n;
-        verdict->tables[t] = judge_table(verdict, &view->tables[t], abilities);
+        verdict->is_short |= is_short(verdict, t);
+        verdict->tables[t] = judge_table(verdict, verdict->all[t], abilities);
         for (uint32_t l = 0; l < RF_OUTAGES; l++) {
             verdict->fails[l] |= verdict->tables[t].lost[l] > 0;
         }
     }
     rf_mem_free(abilities);
-    bool fails = verdict->cut_off.word != NULL || verdict->fails[RF_OUTAGE_READ] ||
-                 verdict->fails[RF_OUTAGE_STRONG] || verdict->fails[RF_OUTAGE_WRITE];
-    verdict->level = fails                                                          ? UNAVAILABLE
-                     : verdict->any != 0 || verdict->restoring || verdict->is_short ? DEGRADED
-                                                                                    : HEALTHY;
+    verdict->level = find_level(verdict);
     return true;
 }
 
@@ -450,7 +566,7 @@ static void put_failing(struct rf_buf *body, const struct verdict *verdict, uint
     struct problem problem = {.code = kinds[loss].code, .critical = true};
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
         if (verdict->tables[t].lost[loss] > 0) {
-            add_name(&problem.tables, verdict->view->tables[t].name);
+            add_name(&problem.tables, verdict->all[t]->name);
         }
     }
     rf_buf_append_str(&problem.text, kinds[loss].words);
@@ -468,14 +584,8 @@ static void put_failing(struct rf_buf *body, const struct verdict *verdict, uint
 static void put_alarmed_tables(struct problem *problem, const struct verdict *verdict, uint64_t bit)
 {
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
-        const struct rf_table     *table = &verdict->view->tables[t];
-        const struct member_alarm *alarm = NULL;
-        uint64_t                   alarms = 0;
-        for (size_t at = 0; (alarm = next_alarm(verdict, table->id, &at)) != NULL;) {
-            alarms |= alarm->of.alarms;
-        }
-        if ((alarms & bit) != 0) {
-            add_name(&problem->tables, table->name);
+        if ((alarms_of(verdict, verdict->all[t]->id) & bit) != 0) {
+            add_name(&problem->tables, verdict->all[t]->name);
         }
     }
     if (problem->tables.n != 0) {
@@ -554,7 +664,7 @@ static void put_away(struct rf_buf *body, const struct verdict *verdict, uint32_
         }
     }
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
-        const struct rf_table *table = &verdict->view->tables[t];
+        const struct rf_table *table = verdict->all[t];
         struct rf_regions      regions =
             rf_regions_or(&table->side[0].regions, ring->first_region, table->side[0].copies);
         if (rf_regions_find(&regions, region) != regions.n) {
@@ -592,8 +702,8 @@ static void put_short(struct rf_buf *body, const struct verdict *verdict)
 {
     struct problem problem = {.code = "region_lacks_nodes"};
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
-        const struct rf_table *table = &verdict->view->tables[t];
-        if (find_short_region(table) != table->side[0].regions.n) {
+        const struct rf_table *table = verdict->all[t];
+        if (is_short(verdict, t)) {
             add_name(&problem.tables, table->name);
         }
     }
@@ -611,8 +721,8 @@ static void put_restoring(struct rf_buf *body, const struct verdict *verdict)
 {
     struct problem problem = {.code = "table_restoring"};
     for (uint32_t t = 0; t < verdict->n_tables; t++) {
-        if (verdict->view->tables[t].restoring) {
-            add_name(&problem.tables, verdict->view->tables[t].name);
+        if (verdict->all[t]->restoring) {
+            add_name(&problem.tables, verdict->all[t]->name);
         }
     }
     rf_buf_append_str(&problem.text, problem.tables.n == 1 ? "The table " : "The tables ");
@@ -622,6 +732,60 @@ static void put_restoring(struct rf_buf *body, const struct verdict *verdict)
     rf_buf_append_str(&problem.advice,
                       "If `ringfort backup restore` no longer runs, run the same command "
                       "again to continue it, or abandon it with `ringfort table drop`.");
+    put_problem(body, &problem);
+}
+
+/* Reports the nodes whose clients get errors, with the error code of the first of those that are worst affected. */
+static void put_failures(struct rf_buf *body, const struct verdict *verdict)
+{
+    struct problem problem = {.code = "requests_fail", .critical = has_outage(verdict)};
+    uint64_t       worst = problem.critical ? RF_ALARM_REQUESTS_OUTAGE : RF_ALARM_REQUESTS_FAIL;
+    uint64_t       code = RF_OK;
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        if ((verdict->facts[m] & worst) != 0) {
+            code =
+                problem.nodes.n == 0 ? (verdict->facts[m] >> RF_FACT_CODE_SHIFT) & UINT8_MAX : code;
+            add_name(&problem.nodes, verdict->view->ring->members[m].name);
+        }
+    }
+    if (problem.nodes.n == 0) {
+        return;
+    }
+    rf_buf_append_str(&problem.text, problem.critical ? "Requests to " : "Some requests to ");
+    put_names(&problem.text, &problem.nodes);
+    rf_buf_printf(&problem.text, " have failed in the last %u seconds", RF_FAILURES_WINDOW_S);
+    if (code != RF_OK && code < RF_RC_COUNT) { /* a later release may have more codes */
+        rf_buf_printf(&problem.advice, "The most frequent error on %s is %s: %s. ",
+                      problem.nodes.first[0], rf_rc_code((enum rf_rc)code),
+                      rf_rc_text((enum rf_rc)code));
+    }
+    rf_buf_append_str(&problem.advice,
+                      "Fix any other problem first. The responses have details, and so has the log "
+                      "(`request_failed`) for those with a 5xx status.");
+    put_problem(body, &problem);
+}
+
+/* Reports a fixed limit if it is nearly reached. */
+static void put_limit(struct rf_buf *body, const struct verdict *verdict, enum rf_limit limit)
+{
+    const struct rf_limit_info *info = &rf_limit_infos[limit];
+    struct problem              problem = {.code = "limit_near"};
+    uint64_t                    bit = UINT64_C(1) << (RF_FACT_LIMITS_SHIFT + limit);
+    if ((verdict->any_fact & bit) == 0) {
+        return;
+    }
+    for (uint32_t m = 0; m < verdict->n_members && info->is_per_node; m++) {
+        if ((verdict->facts[m] & bit) != 0) {
+            add_name(&problem.nodes, verdict->view->ring->members[m].name);
+        }
+    }
+    put_names(&problem.text, &problem.nodes);
+    rf_buf_printf(&problem.text, "%s used at least %u%% of the %u %s",
+                  !info->is_per_node     ? "The cluster has"
+                  : problem.nodes.n == 1 ? " has"
+                                         : " have",
+                  RF_LIMIT_WARN_PERCENT, info->max, info->unit);
+    rf_buf_printf(&problem.advice, "This limit cannot be raised. %s", info->advice);
     put_problem(body, &problem);
 }
 
@@ -646,6 +810,10 @@ static void put_problems(struct rf_buf *body, const struct verdict *verdict,
         if ((verdict->any & troubles[t].bit) != 0) {
             put_trouble(body, verdict, &troubles[t]);
         }
+    }
+    put_failures(body, verdict);
+    for (enum rf_limit l = 0; l < RF_LIMITS; l++) {
+        put_limit(body, verdict, l);
     }
     if (verdict->is_short) {
         put_short(body, verdict);
@@ -676,7 +844,7 @@ static void put_affected_tables(struct rf_buf *body, const struct verdict *verdi
             continue;
         }
         rf_json_open(body, NULL, "{");
-        rf_json_text(body, "name", verdict->view->tables[t].name);
+        rf_json_text(body, "name", verdict->all[t]->name);
         rf_json_text(body, "verdict", level_names[fails ? UNAVAILABLE : DEGRADED]);
         rf_json_name(body, "missing_a_replica");
         put_share(body, lost[RF_OUTAGE_COPY]);
@@ -716,6 +884,46 @@ void rf_verdict_put_json(struct rf_buf *body, const char *name, struct rf_shard_
     fini_verdict(&verdict);
 }
 
+static void put_own_problems(struct rf_buf *body, const struct verdict *verdict, uint64_t node)
+{
+    uint16_t self =
+        verdict->view == NULL ? RF_NO_MEMBER : rf_ring_by_node(verdict->view->ring, node);
+    uint64_t own = self == RF_NO_MEMBER ? 0 : verdict->troubles[self];
+    rf_api_metric_family(
+        body, "ringfort_node_problem",
+        "1 when `ringfort health` reports the problem with this code for this node.");
+    for (size_t t = 0; t < N_TROUBLES; t++) {
+        if ((troubles[t].bit & (MISSING | SILENT)) == 0) { /* only other nodes can see those */
+            rf_buf_printf(body, "ringfort_node_problem{code=\"%s\"} %d\n", troubles[t].code,
+                          (own & troubles[t].bit) != 0);
+        }
+    }
+}
+
+bool rf_verdict_find_unusable(struct rf_shard_host *host, struct rf_buf *unusable)
+{
+    struct verdict verdict;
+    uint8_t        abilities[2 * RF_MEMBERS_MAX];
+    if (!init_verdict(&verdict, host)) {
+        return false;
+    }
+    /* Count only plugins. A node that is down, or whose storage engine is closed, is likely to be back soon. */
+    memset(abilities, RF_ABLE, verdict.n_members);
+    struct member_alarm *alarms = (void *)verdict.table_alarms.data;
+    for (size_t i = 0; i < verdict.table_alarms.size / sizeof(*alarms); i++) {
+        alarms[i].of.severe &= RF_ALARM_TABLE_UNUSABLE;
+    }
+    for (uint32_t t = 0; t < verdict.n_tables; t++) {
+        if ((alarms_of(&verdict, verdict.all[t]->id) & RF_ALARM_TABLE_UNUSABLE) != 0) {
+            struct rf_unusable one = {verdict.all[t]->id,
+                                      judge_table(&verdict, verdict.all[t], abilities)};
+            rf_buf_append(unusable, &one, sizeof(one));
+        }
+    }
+    fini_verdict(&verdict);
+    return !unusable->failed;
+}
+
 void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
 {
     struct verdict verdict;
@@ -728,6 +936,7 @@ void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
     rf_api_metric(body, "ringfort_cluster_health",
                   "The verdict of `ringfort health`: 0 healthy, 1 degraded, 2 unavailable.",
                   verdict.level);
+    put_own_problems(body, &verdict, rf_db_node(host->base.server->db));
     rf_api_metric_family(body, "ringfort_member_up", "1 when this node believes the member alive.");
     for (uint32_t m = 0; m < verdict.n_members; m++) {
         const struct rf_member *member = &verdict.view->ring->members[m];
@@ -741,8 +950,7 @@ void rf_verdict_put_metrics(struct rf_buf *body, struct rf_shard_host *host)
         "Share of a table's keys that have too few replicas for this kind of request.");
     for (uint32_t i = 0; i < verdict.n_tables * RF_OUTAGE_COPY; i++) {
         rf_buf_printf(body, "ringfort_table_unavailable_ratio{table=\"%s\",request=\"%s\"} ",
-                      verdict.view->tables[i / RF_OUTAGE_COPY].name,
-                      kinds[i % RF_OUTAGE_COPY].name);
+                      verdict.all[i / RF_OUTAGE_COPY]->name, kinds[i % RF_OUTAGE_COPY].name);
         put_share(body, verdict.tables[i / RF_OUTAGE_COPY].lost[i % RF_OUTAGE_COPY]);
         rf_buf_append_str(body, "\n");
     }

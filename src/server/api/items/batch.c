@@ -104,6 +104,7 @@ void rf_api_item_problem(struct rf_item_op *op, enum rf_rc rc, const char *detai
         rf_exchange_problem(op->exchange, rc, detail, extra);
         return;
     }
+    op->problem = rc;
     rf_exchange_id(op->exchange, id);
     rf_exchange_log_problem(op->exchange, rc, detail, id);
     rf_usage_refusal(&op->exchange->host->clients->usage, op->exchange->principal, rf_rc_http(rc));

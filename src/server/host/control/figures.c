@@ -1,11 +1,14 @@
 #include "server/host/control/figures.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "format/codec.h"
 #include "io/clock.h"
+#include "server/catalog/audited.h"
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"
 #include "server/host/shard/engine_states.h"
@@ -58,10 +61,37 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
            (rf_control_split(host->control) != NULL ? RF_ALARM_SPLIT : 0) |
            (keeps_tombstones(host) ? RF_ALARM_TOMBSTONES : 0) |
            (rf_audit_logs_are_behind(server) ? RF_ALARM_AUDIT_BEHIND : 0) |
+           (atomic_load(&server->audit_file.is_diverted) ? RF_ALARM_AUDIT_DIVERTED : 0) |
            (host->view != NULL && host->view->abstains ? RF_ALARM_ABSTAINS : 0) |
            (has_late_hook(server) ? RF_ALARM_HOOK_BEHIND : 0) |
            (rf_catalog_count_degraded(&server->catalog, &merging) != 0 ? RF_ALARM_PLUGIN : 0) |
            (host->stopping ? RF_ALARM_STOPPING : 0);
+}
+
+static uint64_t find_failure_alarms(struct rf_meter *meter, const struct rf_outcomes *counters)
+{
+    struct rf_failures_alarm alarm = rf_failures_tick(&meter->failures, counters);
+    return (alarm.code != RF_OK ? RF_ALARM_REQUESTS_FAIL : 0) |
+           (alarm.is_outage ? RF_ALARM_REQUESTS_OUTAGE : 0) |
+           (uint64_t)alarm.code << RF_FACT_CODE_SHIFT;
+}
+
+/* Returns the alarm about an audit setting that names no table, and logs the name once. Without a view, the node may not know all tables yet. */
+static uint64_t find_audit_alarm(struct rf_meter *meter, const struct rf_control_host *host)
+{
+    struct rf_server *server = host->base.server;
+    const char       *name =
+        host->view == NULL
+            ? NULL
+            : rf_audit_find_unmatched(&rf_server_config(server)->audit, &server->catalog);
+    if (name != NULL && strcmp(name, meter->unmatched) != 0) {
+        rf_log(
+            RF_LOG_WARN, "audit_no_table",
+            "name=\"%s\" text=\"this name in audit.read or audit.write matches no table, so it audits nothing\"",
+            name);
+    }
+    snprintf(meter->unmatched, sizeof(meter->unmatched), "%s", name == NULL ? "" : name);
+    return name != NULL ? RF_ALARM_AUDIT_NO_TABLE : 0;
 }
 
 static uint32_t engine_alarms(bool closed, bool full)
@@ -103,6 +133,10 @@ static void add_table_alarms(struct rf_figures *figures, const struct rf_control
             !can_save && table->view.is_volatile && status.bytes != 0 ? RF_ALARM_ENGINE_UNSAVED : 0;
         alarm.alarms |=
             rf_repairs_has_given_up(&host->repairs, alarm.table) ? RF_ALARM_ENGINE_LOST : 0;
+        if (rf_catalog_is_unusable(table, host->view)) {
+            alarm.alarms |= RF_ALARM_TABLE_UNUSABLE;
+            alarm.severe |= table->problem[0] != 0 ? RF_ALARM_TABLE_UNUSABLE : 0;
+        }
         figures->of[RF_FIGURE_ALARMS] |= alarm.alarms;
         if (alarm.alarms != 0 && figures->n_tables < RF_TABLE_ALARMS_MAX) {
             figures->tables[figures->n_tables++] = alarm;
@@ -120,8 +154,7 @@ static struct rf_meter_reading take_reading(const struct rf_shard_host_stats *st
     return (struct rf_meter_reading){
         .reads = stats->shard.reads,
         .writes = stats->shard.writes + stats->shard.deletes,
-        .failures = stats->shard.quorum_failures + stats->shard.timeouts +
-                    stats->shard.full_refusals + stats->refused,
+        .failures = rf_outcomes_unserved(&stats->outcomes),
         /* Use the time at which the counters were published. They are up to a second old, which would distort the rates over a five-second window. */
         .counted_us = stats->published_us / n_shards,
         .cpu_us = (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000,
@@ -179,7 +212,10 @@ bool rf_meter_tick(struct rf_meter *meter, const struct rf_control_host *host,
 {
     struct rf_server          *server = host->base.server;
     struct rf_shard_host_stats stats = rf_shard_host_sum_stats(server);
-    meter->figures.of[RF_FIGURE_ALARMS] = alarms | find_alarms(host, &stats);
+    uint64_t near = rf_limits_measure(&meter->limits, host, (uint32_t)stats.store.snapshots_most);
+    meter->figures.of[RF_FIGURE_ALARMS] =
+        alarms | find_alarms(host, &stats) | find_failure_alarms(meter, &stats.outcomes) |
+        find_audit_alarm(meter, host) | near << RF_FACT_LIMITS_SHIFT;
     rf_meter_gauge(meter, server);
     add_table_alarms(&meter->figures, host);
     rf_histogram_merge(&meter->latencies, latencies);

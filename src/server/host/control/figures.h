@@ -4,6 +4,8 @@
 
 #include "base/buf.h"
 #include "base/histogram.h"
+#include "server/host/control/failures.h"
+#include "server/host/control/limits.h"
 
 /* Rates and latencies cover the last complete window of this length. */
 #define RF_FIGURES_WINDOW_S 5u
@@ -13,7 +15,7 @@ enum rf_figure {
     RF_FIGURE_ALARMS, /* RF_ALARM_* and RF_FACT_* flags */
     RF_FIGURE_READS,  /* coordinated reads per 1,000 seconds */
     RF_FIGURE_WRITES, /* coordinated writes and deletes per 1,000 seconds */
-    /* Requests per 1,000 seconds that failed for lack of replicas, time, disk space or capacity. */
+    /* Valid requests per 1,000 seconds that were rejected or have failed (host/shard/outcomes.h). */
     RF_FIGURE_FAILURES,
     RF_FIGURE_P50_US, /* 0 if there was no request */
     RF_FIGURE_P99_US,
@@ -48,17 +50,27 @@ enum rf_figure {
 #define RF_ALARM_SPLIT 0x40000u
 #define RF_ALARM_AUDIT_BEHIND 0x80000u
 #define RF_ALARM_ABSTAINS 0x100000u
+#define RF_ALARM_REQUESTS_FAIL 0x1000000u   /* failures.h */
+#define RF_ALARM_REQUESTS_OUTAGE 0x2000000u /* only together with RF_ALARM_REQUESTS_FAIL */
+#define RF_ALARM_TABLE_UNUSABLE 0x4000000u
+#define RF_ALARM_AUDIT_DIVERTED 0x8000000u
+#define RF_ALARM_AUDIT_NO_TABLE 0x10000000u
 /* The upper 32 bits of RF_FIGURE_ALARMS hold facts that are not problems. */
 #define RF_FACT_AUDITS (UINT64_C(1) << 32)
 #define RF_FACT_DATA_MISSING (UINT64_C(1) << 33) /* host/shard/missing_data.h */
+#define RF_FACT_CODE_SHIFT 40   /* 8 bits: the enum rf_rc of RF_ALARM_REQUESTS_FAIL */
+#define RF_FACT_LIMITS_SHIFT 48 /* a bit for each enum rf_limit that is nearly reached */
+static_assert(RF_RC_COUNT <= 256 && RF_FACT_LIMITS_SHIFT + RF_LIMITS < 64);
 
 #define RF_TABLE_ALARMS_MAX 64u
 
 /* The alarms that concern one table. */
 struct rf_table_alarm {
     uint64_t table;
-    uint32_t alarms; /* RF_ALARM_ENGINE_… */
-    uint32_t severe; /* the alarms that apply to most of the table's storage partitions */
+    uint32_t alarms; /* RF_ALARM_ENGINE_… and RF_ALARM_TABLE_UNUSABLE */
+    /* The engine alarms that apply to most of the table's storage partitions. Also RF_ALARM_TABLE_UNUSABLE if the node is no replica of the table,
+     * because it could not load it. With a disabled plugin, it only stops coordinating requests. */
+    uint32_t severe;
 };
 
 struct rf_figures {
@@ -79,6 +91,9 @@ struct rf_meter {
     struct rf_meter_reading began;
     struct rf_histogram     latencies; /* client latencies in the current window */
     uint32_t                ticks;
+    struct rf_failures      failures;
+    struct rf_limits        limits;
+    char unmatched[96]; /* the audit setting's name without a table that was logged last, or "" */
 };
 
 struct rf_control_host;
