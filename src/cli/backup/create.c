@@ -28,7 +28,8 @@ struct creation {
     bool             only_share;
     json_t          *checkpoint; /* protected by the pool's lock while workers run */
     struct rf_id_set objects;
-    struct totals   *totals; /* one entry for each slice of `tables` */
+    struct totals   *totals;       /* one entry for each slice of `tables` */
+    uint64_t         n_unreadable; /* selected tables that are left out because of their plugins */
 };
 
 static bool list_objects(struct rf_worker *worker, struct creation *creation)
@@ -48,7 +49,8 @@ static bool is_finished(const struct creation *creation, json_t *table)
 
 enum choice { ALL_TABLES, UNFINISHED_TABLES, FINISHED_TABLES };
 
-/* Sets creation->tables. Tables that are being restored are skipped, because no client has written to them yet. */
+/* Sets creation->tables. Tables that are being restored are skipped, because no client has written to them yet. Tables that
+ * lack a working plugin are not read, so that one of them does not leave all others without a backup. */
 static bool choose_tables(struct rf_worker *worker, struct creation *creation, enum choice choice)
 {
     json_t *all = json_object_get(creation->inventory, "tables");
@@ -59,6 +61,8 @@ static bool choose_tables(struct rf_worker *worker, struct creation *creation, e
         bool    chosen =
             !json_is_true(json_object_get(table, "restoring")) &&
             rf_selection_has(worker->pool->options, table) &&
+            (choice == FINISHED_TABLES ||
+             !rf_selection_is_unreadable(worker->pool->options, table)) &&
             (choice == ALL_TABLES || is_finished(creation, table) == (choice == FINISHED_TABLES));
         if (chosen && json_array_append(creation->tables, table) != 0) {
             return RF_FAIL_NO_MEMORY(&worker->error);
@@ -157,8 +161,8 @@ static bool catch_up(struct rf_worker *worker, struct creation *creation)
     }
 }
 
-/* Checks that every table that existed at the start is in the backup, or has been dropped. */
-static bool check_tables(struct rf_worker *worker, const struct creation *creation)
+/* Checks that every table that existed at the start is in the backup, has been dropped, or is known to be unreadable. */
+static bool check_tables(struct rf_worker *worker, struct creation *creation)
 {
     json_t *tables = json_object_get(creation->first, "tables");
     for (size_t t = 0; t < json_array_size(tables); t++) {
@@ -173,13 +177,19 @@ static bool check_tables(struct rf_worker *worker, const struct creation *creati
             rf_notice("the table %s is being restored, and is not in this backup", name);
         } else if (!rf_same_member(now, table, "id")) {
             rf_notice("the table %s was dropped meanwhile, and is not in this backup", name);
+        } else if (rf_selection_is_unreadable(worker->pool->options, now)) {
+            rf_notice(
+                "the table %s cannot be read, because its plugin is missing or disabled; see `ringfort health`",
+                name);
+            creation->n_unreadable++;
         } else {
             return RF_FAIL(&worker->error, RF_CONFLICT,
                            "table %s: some nodes have it, and others say that it does not exist",
                            name);
         }
     }
-    return true;
+    return creation->n_unreadable == 0 || json_array_size(creation->tables) != 0 ||
+           RF_FAIL(&worker->error, RF_PLUGIN_OFF, "no table can be read");
 }
 
 /* ---- The manifest --------------------------------------------------------------------------- */
@@ -262,15 +272,16 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
 
 /* Records in the manifest whether the backup is partial or degraded, and raises its format if so. A reader of
  * format 1 would mistake a partial backup for a complete one, and prune earlier backups. */
-static bool add_scope(struct rf_worker *worker, const json_t *checkpoint, bool is_degraded,
+static bool add_scope(struct rf_worker *worker, const struct creation *creation, bool is_degraded,
                       json_t *manifest)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    int     format = is_degraded                                    ? RF_BACKUP_FORMAT_DEGRADED
-                     : options->tables.n + options->excluded.n != 0 ? RF_BACKUP_FORMAT
-                                                                    : worker->repository.format;
+    bool is_partial = options->tables.n + options->excluded.n != 0 || creation->n_unreadable != 0;
+    int  format = is_degraded  ? RF_BACKUP_FORMAT_DEGRADED
+                  : is_partial ? RF_BACKUP_FORMAT
+                               : worker->repository.format;
     json_t *scope = json_pack("{sisIsbso*}", "format", format, "sequence",
-                              (json_int_t)rf_document_sequence(checkpoint), "selected",
+                              (json_int_t)rf_document_sequence(creation->checkpoint), "selected",
                               options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL);
     return json_object_update_new(manifest, scope) == 0 || RF_FAIL_NO_MEMORY(&worker->error);
 }
@@ -303,7 +314,7 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
         (json_int_t)all.stored + rf_ref_size(&catalog), "uploaded_bytes", (json_int_t)uploaded,
         "catalog", rf_ref_to_json(&catalog));
     rf_document_name(RF_MANIFESTS, checkpoint, name);
-    if (!add_scope(worker, checkpoint, all.n_degraded != 0, manifest) ||
+    if (!add_scope(worker, creation, all.n_degraded != 0, manifest) ||
         !rf_repository_confirm(&worker->repository, &worker->error) ||
         !rf_document_put(&worker->repository, name, manifest, &worker->error)) {
         json_decref(manifest);
@@ -324,7 +335,8 @@ static void put_gauge(struct rf_buf *text, json_t *manifest, const char *name, c
 }
 
 /* Writes --metrics-file for the textfile collector of the Prometheus node exporter, which runs as another user. */
-static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char *path)
+static bool write_metrics(struct rf_worker *worker, json_t *manifest, uint64_t n_unreadable,
+                          const char *path)
 {
     struct rf_buf text = {0};
     uint64_t      started_ms = rf_member_u64(manifest, "started_ms");
@@ -341,6 +353,9 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char
               rf_member_u64(manifest, "uploaded_bytes"));
     put_gauge(&text, manifest, "degraded", "1 if some keys were read from too few replicas.",
               rf_is_degraded(manifest));
+    put_gauge(&text, manifest, "unreadable_tables",
+              "Tables that the last backup lacks, because their plugins were missing or disabled.",
+              n_unreadable);
     struct rf_durable_options options = {.mode = 0644, .is_lenient = true};
     int error = text.failed ? ENOMEM : rf_durable_replace(path, rf_buf_slice(&text), options);
     rf_buf_fini(&text);
@@ -407,19 +422,24 @@ static void suspend(struct rf_worker *worker, json_t *checkpoint)
                    : "");
 }
 
-static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manifest)
+static bool conclude(struct rf_worker *worker, const struct creation *creation, json_t *manifest)
 {
+    json_t                         *checkpoint = creation->checkpoint;
     const struct rf_backup_options *options = worker->pool->options;
     if (manifest != NULL && !rf_checkpoint_remove(worker, checkpoint)) {
         /* Not fatal: a later prune removes the leftover checkpoint. */
         rf_notice("%s", worker->error.text);
     }
     if (manifest != NULL && options->metrics_file != NULL &&
-        !write_metrics(worker, manifest, options->metrics_file)) {
+        !write_metrics(worker, manifest, creation->n_unreadable, options->metrics_file)) {
         return false;
     }
     report(worker->pool, manifest != NULL ? manifest : checkpoint, manifest != NULL);
-    return true;
+    return creation->n_unreadable == 0 ||
+           RF_FAIL(
+               &worker->error, RF_PLUGIN_OFF,
+               "the backup %s has only the tables that could be read. Fix the plugins, and take another backup",
+               rf_cli_text(checkpoint, "name"));
 }
 
 bool rf_backup_create(struct rf_worker *worker)
@@ -436,7 +456,7 @@ bool rf_backup_create(struct rf_worker *worker)
     if (!good && creation.checkpoint != NULL) {
         suspend(worker, creation.checkpoint);
     }
-    good = good && conclude(worker, creation.checkpoint, manifest);
+    good = good && conclude(worker, &creation, manifest);
     json_decref(manifest);
     json_decref(creation.first);
     json_decref(creation.inventory);

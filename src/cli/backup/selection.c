@@ -19,6 +19,12 @@ bool rf_selection_has(const struct rf_backup_options *options, json_t *table)
            !is_listed(&options->excluded, name);
 }
 
+bool rf_selection_is_unreadable(const struct rf_backup_options *options, json_t *table)
+{
+    const char *level = json_string_value(json_object_get(table, "unreadable"));
+    return level != NULL && !(options->degraded && strcmp(level, "quorum") == 0);
+}
+
 /* Finds a named table that the cluster does not have. Returns false if all of them exist. */
 static bool find_unknown(const struct rf_table_names *names, const json_t *inventory,
                          char ret_name[128])

@@ -7,6 +7,8 @@
 /* True if the backup includes the table.
  * @param table a JSON object with a "name" */
 bool rf_selection_has(const struct rf_backup_options *options, json_t *table);
+/* True if the inventory says that missing or disabled plugins keep this backup from reading the table. */
+bool rf_selection_is_unreadable(const struct rf_backup_options *options, json_t *table);
 /* Fails if --table names a table that the cluster lacks, and warns if --exclude does. */
 bool rf_selection_check(const struct rf_backup_options *options, const json_t *inventory,
                         struct rf_err *error);

@@ -229,9 +229,10 @@ static const struct shape {
     {"Owner", "name! region rack in_first_region:bool alive!:bool",
      "A node that owns data. Tables that name no regions are stored in the first region."},
     {"InventoryTable",
-     "name! id! copies!:int serving:int restoring!:bool unfilled:[text] definition!",
+     "name! id! copies!:int serving:int restoring!:bool unfilled:[text] unreadable definition!",
      "A table, for a backup. `copies` is its number of replicas, of which `serving` "
-     "serve this node's reads. The `unfilled` nodes have missed its restore."},
+     "serve this node's reads. The `unfilled` nodes have missed its restore. If missing or disabled plugins leave "
+     "some keys without a read quorum, `unreadable` is `quorum`, and if they leave some without any replica, it is `any`."},
     {"HashedToken", "id! role! expires sha256! source!",
      "An access token, with the hash of its secret."},
     {"Snapshot",

@@ -2,6 +2,7 @@
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/regions.h"
+#include "server/api/admin/verdict.h"
 
 static void put_unfilled(struct rf_buf *body, const struct rf_ring *ring,
                          const struct rf_table *table)
@@ -18,10 +19,25 @@ static void put_unfilled(struct rf_buf *body, const struct rf_ring *ring,
     rf_json_close(body, "]");
 }
 
-static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog,
-                       const struct rf_view *view)
+/* Says which reads of the table fail because of its plugins, if any do. @param unusable struct rf_unusable */
+static void put_unreadable(struct rf_buf *body, const struct rf_buf *unusable, uint64_t table)
 {
+    const struct rf_unusable *list = (const void *)unusable->data;
+    for (size_t i = 0; i < unusable->size / sizeof(*list); i++) {
+        const double *lost = list[i].availability.lost;
+        if (list[i].table == table && lost[RF_OUTAGE_READ] + lost[RF_OUTAGE_STRONG] > 0) {
+            rf_json_text(body, "unreadable", lost[RF_OUTAGE_READ] > 0 ? "any" : "quorum");
+        }
+    }
+}
+
+static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
+{
+    const struct rf_catalog      *catalog = &host->base.server->catalog;
+    const struct rf_view         *view = rf_shard_view(host->shard);
     const struct rf_server_table *table = NULL;
+    struct rf_buf                 unusable = {0};
+    body->failed = !rf_verdict_find_unusable(host, &unusable) || body->failed;
     rf_json_open(body, "tables", "[");
     for (uint32_t at = 0; (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
         const struct rf_blob *text = table->definition == NULL ? table->file : table->definition;
@@ -35,11 +51,13 @@ static void put_tables(struct rf_buf *body, const struct rf_catalog *catalog,
         }
         rf_json_bool(body, "restoring", rf_is_restoring(&table->config.restoring));
         put_unfilled(body, view->ring, placed);
+        put_unreadable(body, &unusable, table->policy.id);
         rf_json_name(body, "definition");
         rf_json_string(body, text == NULL ? rf_slice_str("") : rf_slice(text->data, text->size));
         rf_json_close(body, "}");
     }
     rf_json_close(body, "]");
+    rf_buf_fini(&unusable);
 }
 
 static void put_owners(struct rf_buf *body, const struct rf_shard *shard)
@@ -84,7 +102,7 @@ void rf_api_inventory(struct rf_exchange *exchange)
     rf_json_bool(&body, "takes_restored_from",
                  (atomic_load(&host->base.server->features) & RF_FEATURE_RESTORED_FROM) != 0);
     put_owners(&body, host->shard);
-    put_tables(&body, &server->catalog, rf_shard_view(host->shard));
+    put_tables(&body, host);
     rf_api_put_roles(&body, &host->live.auth->tokens);
     rf_api_put_tokens(&body, &host->live.auth->tokens, true);
     rf_json_close(&body, "}");
