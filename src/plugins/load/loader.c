@@ -24,13 +24,12 @@
 #include "plugins/call/helpers.h"
 #include "plugins/call/quarantine.h"
 
-#define PLUGINS_MAX 128u             /* with each version counted */
 #define FILE_MAX (64u * 1024 * 1024) /* bytes of a plugin file */
 
 struct rf_registry {
     const char       *dir;
     pthread_mutex_t   lock; /* for changes of the list, and for other threads that read it */
-    struct rf_plugin *plugins[PLUGINS_MAX];
+    struct rf_plugin *plugins[RF_REGISTRY_PLUGINS_MAX];
     uint32_t          n;
     const struct rf_addresses *trusted; /* NULL: no plugin gets helper processes */
 };
@@ -479,8 +478,8 @@ static struct rf_result add_plugin(struct rf_registry *registry, struct rf_plugi
             return rf_result(RF_OK);
         }
     }
-    if (registry->n == PLUGINS_MAX) {
-        return refuse(why, "no room for another plugin (at most %u)", PLUGINS_MAX);
+    if (registry->n == RF_REGISTRY_PLUGINS_MAX) {
+        return refuse(why, "no room for another plugin (at most %u)", RF_REGISTRY_PLUGINS_MAX);
     }
     plugin->handle = load_bytes(plugin, bytes, why);
     if (plugin->handle == NULL) {

@@ -7,6 +7,8 @@
 #include "plugins/load/elf_note.h"
 #include "plugins/call/guard.h"
 
+#define RF_REGISTRY_PLUGINS_MAX 128u /* with each version counted */
+
 #define RF_LOADED_PATH_SIZE 48u
 #define RF_COPY_NAME_SIZE 96u
 

@@ -246,3 +246,16 @@ def test_a_wrong_clock_removes_no_token(cluster):
     until(lambda: all("overdue" not in listed(node) for node in cluster.nodes), "removals work")
     assert "valid" in listed(cluster.nodes[0])
     until(lambda: statuses(cluster.nodes[0], client) == [200], "the token works")
+
+
+@pytest.mark.slow
+def test_health_warns_until_the_token_is_rotated(cluster):
+    n1, n2, _ = cluster.nodes
+
+    def problems():
+        return {one["code"]: one["nodes"] for one in n2.request("GET", "/admin/v1/health").json()["problems"]}
+    assert import_token(n1, "ending", 3 * DAY).ok
+    until(lambda: problems().get("token_expires") == ["n1", "n2", "n3"], "health warns")
+    assert 'ringfort_node_problem{code="token_expires"} 1' in n2.request("GET", "/metrics").text
+    cluster.ask(n1, "token", "rotate", "ending", "--expires", "90d")
+    until(lambda: "token_expires" not in problems(), "the warning ends")

@@ -95,7 +95,8 @@ static const char full_node[] =
     "          compaction_bandwidth: none}\n"
     "repair: {hint_window: 3h, interval: 5s, bandwidth: 50MiB/s, yield: on}\n"
     "clock: {max_ahead: 500ms, test_offset: 0}\n"
-    "log: {level: info, format: logfmt}\n"
+    "log: {level: info, format: logfmt, slow_request: 500ms}\n"
+    "audit: {file_mode: 0640, rotate_size: 0, keep_files: 0}\n"
     "plugins: {dir: /usr/lib/ringfort/plugins, allow_io: false, save_failed_calls: false}\n"
     "tables_dir: tables.d\n";
 static const char full_table[] =
