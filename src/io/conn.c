@@ -212,6 +212,12 @@ static bool open_socket(struct rf_conn *conn, int fd)
     }
     uv_tcp_nodelay(&conn->tcp, 1);
     (void)getpeername(fd, &remote.any, &(socklen_t){sizeof(remote)});
+    /* A socket that listens on [::] reports its IPv4 clients as IPv4-mapped addresses, such as ::ffff:10.0.0.9. */
+    if (remote.any.sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&remote.v6.sin6_addr)) {
+        struct sockaddr_in plain = {.sin_family = AF_INET, .sin_port = remote.v6.sin6_port};
+        memcpy(&plain.sin_addr, &remote.v6.sin6_addr.s6_addr[12], sizeof(plain.sin_addr));
+        remote.v4 = plain;
+    }
     rf_endpoint_text(&remote, conn->remote);
     return true;
 }

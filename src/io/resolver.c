@@ -38,13 +38,6 @@ void rf_endpoint_text(const union rf_endpoint *endpoint, char ret_text[RF_ENDPOI
 {
     char host[RF_ENDPOINT_TEXT - 12] = "?";
     char port[8] = "0";
-    /* A socket that listens on [::] reports its IPv4 clients as IPv4-mapped addresses, such as ::ffff:10.0.0.9. */
-    union rf_endpoint plain = {0};
-    if (endpoint->any.sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&endpoint->v6.sin6_addr)) {
-        plain.v4 = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = endpoint->v6.sin6_port};
-        memcpy(&plain.v4.sin_addr, &endpoint->v6.sin6_addr.s6_addr[12], sizeof(plain.v4.sin_addr));
-        endpoint = &plain;
-    }
     (void)getnameinfo(&endpoint->any, sizeof(*endpoint), host, sizeof(host), port, sizeof(port),
                       NI_NUMERICHOST | NI_NUMERICSERV);
     snprintf(ret_text, RF_ENDPOINT_TEXT, endpoint->any.sa_family == AF_INET6 ? "[%s]:%s" : "%s:%s",

@@ -261,7 +261,7 @@ def complete(shell, line, folder):
 def test_completion(shell, tmp_path):
     (tmp_path / "empty").mkdir()
     assert complete(shell, "ringfort tab", tmp_path) == ["table"]
-    assert complete(shell, "ringfort token ", tmp_path) == ["activate", "create", "ls", "revoke"]
+    assert complete(shell, "ringfort token ", tmp_path) == ["activate", "create", "ls", "revoke", "rotate"]
     assert complete(shell, "ringfort --url https://a:1 table d", tmp_path) == ["diff", "drop"]
     assert complete(shell, "ringfort get k --st", tmp_path) == ["--strong"]
     assert complete(shell, "ringfort init --da", tmp_path) == ["--data-dir", "--days"]

@@ -18,14 +18,15 @@ def test_the_parser_is_strict(text):
 
 @pytest.mark.smoke
 def test_families(shared):
-    """There are at least twenty families, and their types and names follow Prometheus' conventions. Only those by table and by
-    client may be empty."""
+    """There are at least twenty families, and their types and names follow Prometheus' conventions. Only those by table, by
+    peer and by client may be empty."""
     for node in shared.nodes:
         families = scrape(node)
         assert len(families) >= 20
         for name, family in families.items():
             assert name.startswith(("ringfort_", "process_")), name
-            assert family["samples"] or name in ("ringfort_operation_duration_seconds", "ringfort_client_refusals_total"), name
+            assert family["samples"] or name in ("ringfort_operation_duration_seconds", "ringfort_peer_round_trip_seconds",
+                                                 "ringfort_client_refusals_total"), name
             assert (family["type"] == "counter") == name.endswith("_total"), f"{name} is a {family['type']}"
             assert all(value >= 0 for value in family["samples"].values()), name
 
