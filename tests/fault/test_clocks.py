@@ -232,6 +232,24 @@ def test_operator_accepts_the_clock(configured):
 
 
 @pytest.mark.slow
+def test_clocks_that_are_wrong_in_turn_remove_nothing(configured):
+    """Each node in turn is a month ahead, and compacts. No two of them are wrong at the same time."""
+    cluster = configured()
+    keys = [f"k{i}" for i in range(20)]
+    assert all(cluster.nodes[0].put(key, "v", ttl=3600, w=3).ok for key in keys)
+    for node in cluster.nodes:
+        set_clock(node, 30 * DAY)
+        end = time.monotonic() + 2  # the others hear its time, and its stores get the verdict
+        while time.monotonic() < end:
+            cluster.ask(node, "flush")
+            cluster.ask(node, "compaction", "start")
+        set_clock(node, 0)
+    assert [node.metric("ringfort_expired_values_total") for node in cluster.nodes] == [0, 0, 0]
+    for node in cluster.nodes:
+        until(lambda node=node: [node.value(key) for key in keys] == [b"v"] * len(keys), f"{node.name} returns the values")
+
+
+@pytest.mark.slow
 def test_repair_brings_back_values_that_expired_too_early(configured):
     """Two of three clocks are a majority, so their nodes remove the values. The third node was off, and still has them."""
     cluster = configured()

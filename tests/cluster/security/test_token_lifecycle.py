@@ -233,11 +233,10 @@ def test_expired_tokens_and_retired_secrets_are_removed_after_a_week():
 
 @pytest.mark.slow
 def test_a_wrong_clock_removes_no_token(cluster):
-    """Each node in turn is a month ahead, so one of them is the node that proposes removals. The errors differ, because two nodes that
-    agree on a time are a majority."""
+    """Each node in turn is a month ahead, so one of them is the node that proposes removals."""
     client = make_token(cluster, cluster.nodes[0], "valid", "admin", expires=from_now(DAY))
     for node in cluster.nodes:
-        set_clock(node, (30 + node.number) * DAY * 1000)
+        set_clock(node, 30 * DAY * 1000)
         node.wait_log("event=clock_offset")
         set_role(node, f"by-{node.name}")
         set_clock(node, 0)

@@ -11,7 +11,9 @@
 #define FAR_DELAY_MS 10000
 #define SELDOM_DELAY_MS 60000
 #define POLL_US                                                                                    \
-    3000000u         /* after a start or a jump, writes wait so long for the clocks of the voters */
+    3000000u /* after a start or a jump, writes wait so long for the clocks of the voters */
+/* A new time is confirmed only by messages of at most this age, because their senders' clocks may have been corrected since. */
+#define RECENT_US 1000000u
 #define RACKS_MIN 3u /* with fewer, no racks could outvote another */
 
 void rf_clock_watch_init(struct rf_clock_watch *watch, uint64_t max_ahead_ms)
@@ -22,6 +24,13 @@ void rf_clock_watch_init(struct rf_clock_watch *watch, uint64_t max_ahead_ms)
 static bool differ(int64_t a_ms, int64_t b_ms, uint64_t max_ms)
 {
     return a_ms - b_ms > (int64_t)max_ms || b_ms - a_ms > (int64_t)max_ms;
+}
+
+/* Has a majority confirmed our clock, and was it not set by more than `max_ms` since? */
+static bool is_steady(const struct rf_clock_verdict *verdict, struct rf_time now, uint64_t max_ms)
+{
+    return verdict->is_confirmed &&
+           !differ(rf_clock_base_ms(now), verdict->confirmed_base_ms, max_ms);
 }
 
 /* ---- Voters and domains --------------------------------------------------------------------- */
@@ -132,6 +141,11 @@ void rf_clock_watch_note(struct rf_clock_watch *watch, struct rf_clock_place pla
     peer->highest_ms = base_ms > peer->highest_ms ? base_ms : peer->highest_ms;
     peer->base_ms = base_ms > peer->base_ms ? base_ms : peer->base_ms;
     peer->last_message_us = now.mono_us;
+    peer->last_base_ms = base_ms;
+    if (!differ(base_ms, rf_clock_base_ms(now), watch->max_ahead_ms)) {
+        peer->has_agreed = true;
+        peer->agreed_base_ms = rf_clock_base_ms(now);
+    }
     peer->place = place;
 }
 
@@ -143,12 +157,13 @@ bool rf_clock_watch_wants(const struct rf_clock_watch *watch, uint64_t voter, st
     uint32_t at = find_peer(watch, voter);
     return at == watch->n || watch->peers[at].round_trip_us == 0 ||
            watch->verdict.state != RF_CLOCK_RIGHT ||
+           !is_steady(&watch->verdict, now, watch->max_ahead_ms) ||
            now.mono_us - watch->peers[at].round_trip_us > PERIOD_US;
 }
 
 /* ---- The vote ------------------------------------------------------------------------------- */
 
-/* Another clock against ours. UNSURE: it seems behind, and a delay could explain that. */
+/* Another clock against ours. UNSURE: it seems behind, and a delay could explain that, or it may have been set since it was measured. */
 enum stance { SILENT, UNSURE, AGREES, AHEAD, BEHIND };
 
 static enum stance stance_of(const struct rf_clock_watch *watch, const struct rf_clock_peer *peer,
@@ -159,7 +174,13 @@ static enum stance stance_of(const struct rf_clock_watch *watch, const struct rf
         return SILENT;
     }
     if (!differ(peer->base_ms, own_ms, watch->max_ahead_ms)) {
-        return AGREES;
+        /* If our clock was set to a time that the other one had earlier, the two may never have agreed. */
+        return peer->has_agreed && !differ(peer->agreed_base_ms, own_ms, watch->max_ahead_ms)
+                   ? AGREES
+                   : UNSURE;
+    }
+    if (!differ(peer->last_base_ms, own_ms, watch->max_ahead_ms)) {
+        return UNSURE; /* it was ahead, and has probably been corrected */
     }
     int64_t max_base_ms = peer->round_trip_us != 0      ? peer->max_base_ms
                           : peer->place.is_seldom_heard ? peer->base_ms + SELDOM_DELAY_MS
@@ -201,7 +222,15 @@ struct vote {
     bool         has_unsure;
 };
 
-static struct vote take_vote(const struct rf_clock_watch *watch, struct rf_time now)
+static bool has_just_agreed(const struct rf_clock_watch *watch, const struct rf_clock_peer *peer,
+                            struct rf_time now)
+{
+    return now.mono_us - peer->last_message_us <= RECENT_US &&
+           !differ(peer->last_base_ms, rf_clock_base_ms(now), watch->max_ahead_ms);
+}
+
+/* @param is_strict a clock counts in favour of ours only if its last message is recent, and agrees */
+static struct vote take_vote(const struct rf_clock_watch *watch, bool is_strict, struct rf_time now)
 {
     struct vote  vote = {0};
     uint64_t     domains[1 + RF_CLOCK_PEERS] = {domain_of(watch->self, watch->domain)};
@@ -213,7 +242,8 @@ static struct vote take_vote(const struct rf_clock_watch *watch, struct rf_time 
     for (const struct rf_clock_peer *peer = watch->peers; peer < watch->peers + watch->n; peer++) {
         enum stance stance = stance_of(watch, peer, now);
         vote.has_unsure = vote.has_unsure || stance == UNSURE;
-        if (stance == SILENT || stance == UNSURE) {
+        if (stance == SILENT || stance == UNSURE ||
+            (stance == AGREES && is_strict && !has_just_agreed(watch, peer, now))) {
             continue;
         }
         uint32_t d = 0;
@@ -255,6 +285,18 @@ static bool is_confirmed(const struct rf_clock_watch *watch, const struct vote *
            2 * vote->domains.agree > watch->n_voting_domains;
 }
 
+/* Data is deleted by the confirmed time. So it only moves to a clock with which a majority agrees at the same moment, and not one after
+ * the other. */
+static bool may_confirm(const struct rf_clock_watch *watch, const struct vote *vote,
+                        struct rf_time now)
+{
+    if (is_steady(&watch->verdict, now, watch->max_ahead_ms)) {
+        return is_confirmed(watch, vote);
+    }
+    struct vote strict = take_vote(watch, true, now);
+    return is_confirmed(watch, &strict);
+}
+
 /* ---- The verdict ---------------------------------------------------------------------------- */
 
 /* How far our clock is ahead of the time on which most differing clocks agree (the majority vote of Boyer and Moore, 1981); without
@@ -289,13 +331,6 @@ static enum rf_clock_state state_without_agreement(const struct rf_clock_watch *
         return RF_CLOCK_UNKNOWN; /* the next one may agree */
     }
     return tally.behind > tally.ahead ? RF_CLOCK_OFF : RF_CLOCK_RIGHT;
-}
-
-/* Has a majority confirmed our clock, and was it not set by more than `max_ms` since? */
-static bool is_steady(const struct rf_clock_verdict *verdict, struct rf_time now, uint64_t max_ms)
-{
-    return verdict->is_confirmed &&
-           !differ(rf_clock_base_ms(now), verdict->confirmed_base_ms, max_ms);
 }
 
 /* Some members agree with our clock, and most domains do not contradict it. */
@@ -344,7 +379,7 @@ static struct rf_clock_verdict judge(const struct rf_clock_watch *watch, const s
     } else if (verdict.state == RF_CLOCK_RIGHT) {
         verdict.compared = true;
         verdict.base_ms = rf_clock_base_ms(now);
-        if (is_confirmed(watch, vote)) {
+        if (may_confirm(watch, vote, now)) {
             verdict.is_confirmed = true;
             verdict.confirmed_base_ms = verdict.base_ms;
         } else if (verdict.confirmed_base_ms > verdict.base_ms + (int64_t)watch->max_ahead_ms) {
@@ -383,7 +418,7 @@ bool rf_clock_watch_judge(struct rf_clock_watch *watch, uint32_t n_others, uint3
     struct rf_clock_verdict before = watch->verdict;
     struct rf_clock_verdict accepted = {.compared = true, .base_ms = watch->accepted_base_ms};
     watch->accepted = watch->accepted && !rf_clock_has_jumped(&accepted, now, watch->max_ahead_ms);
-    struct vote vote = take_vote(watch, now);
+    struct vote vote = take_vote(watch, false, now);
     note_vote(watch, &vote, n_others, now);
     struct rf_clock_verdict verdict = judge(watch, &vote, n_others, n_alive, now);
     if (verdict.state == RF_CLOCK_OFF && may_only_be_late(watch, now)) {

@@ -22,8 +22,11 @@ struct rf_clock_peer {
     int64_t  highest_ms; /* of the current period */
     uint64_t period_us;  /* when that began */
     uint64_t last_message_us;
-    int64_t  max_base_ms;   /* the upper bound that the last round trip has given */
-    uint64_t round_trip_us; /* when that ended; 0: there is no bound */
+    int64_t  last_base_ms;   /* by that message alone */
+    bool     has_agreed;     /* some message agreed with our clock when it arrived … */
+    int64_t  agreed_base_ms; /* … and this was our base at the last such message */
+    int64_t  max_base_ms;    /* the upper bound that the last round trip has given */
+    uint64_t round_trip_us;  /* when that ended; 0: there is no bound */
 };
 
 struct rf_clock_watch {

@@ -380,6 +380,93 @@ static void delay_is_no_skew(void **state)
     assert_clock(RF_CLOCK_OFF, &ahead, 30000);
 }
 
+#define MONTH_MS (30 * INT64_C(86400000))
+
+/* A node whose clock all n other voters have confirmed. They are the first n of these. */
+static const uint64_t nodes[] = {1, 2, 3, 4};
+
+static struct bench begin_confirmed(uint32_t n)
+{
+    struct bench bench = begin_among(nodes, n);
+    answer(&bench, nodes, n, 0, 0, 0);
+    assert_clock(RF_CLOCK_RIGHT, &bench, 0);
+    assert_int_equal(EPOCH_MS, confirmed_ms(&bench, 0));
+    return bench;
+}
+
+/* Node 1 is a month ahead and is corrected, and then this node makes the same error. Node 1 may not have been heard in between. */
+static void past_errors_confirm_nothing(void **state)
+{
+    (void)state;
+    for (uint32_t is_heard = 0; is_heard < 2; is_heard++) {
+        struct bench bench = begin_confirmed(2);
+        receive(&bench, 1, MONTH_MS, 0, 1000);
+        assert_clock(RF_CLOCK_RIGHT, &bench, 1000);
+        if (is_heard) {
+            receive(&bench, 1, 0, 0, 1100);
+        }
+        bench.own_ms = MONTH_MS;
+        (void)judge(&bench, 2, 2, 1200);
+        assert_int_equal(EPOCH_MS + 1200, confirmed_ms(&bench, 1200));
+        assert_int_equal(EPOCH_MS + 1200, agreed_ms(&bench, 1200));
+        assert_clock(RF_CLOCK_OFF, &bench, 1200);
+        answer(&bench, nodes, 1, MONTH_MS, 0, 1300); /* now two of three do have that time */
+        assert_clock(RF_CLOCK_RIGHT, &bench, 1300);
+        assert_int_equal(EPOCH_MS + MONTH_MS + 1300, confirmed_ms(&bench, 1300));
+    }
+}
+
+/* This node stays a month ahead, while nodes 1 and 2 share its error one after the other. At no time are three of the five wrong. */
+static void a_majority_agrees_at_the_same_time(void **state)
+{
+    (void)state;
+    for (uint32_t is_heard = 0; is_heard < 2; is_heard++) {
+        struct bench bench = begin_confirmed(4);
+        uint64_t     ms = is_heard ? 1200 : 3000;
+        bench.own_ms = MONTH_MS;
+        receive(&bench, 1, MONTH_MS, 0, 1000);
+        assert_clock(RF_CLOCK_OFF, &bench, 1000);
+        if (is_heard) {
+            receive(&bench, 1, 0, 0, 1100);
+        }
+        receive(&bench, 2, MONTH_MS, 0, ms);
+        (void)judge(&bench, 4, 2, ms);
+        assert_int_equal(EPOCH_MS + ms, confirmed_ms(&bench, ms));
+        answer(&bench, nodes, 4, MONTH_MS, 0, 4000);
+        assert_clock(RF_CLOCK_RIGHT, &bench, 4000);
+        assert_int_equal(EPOCH_MS + MONTH_MS + 4000, confirmed_ms(&bench, 4000));
+    }
+}
+
+/* An outvoted node would refuse writes, and hide items by the others' time. */
+static void past_errors_outvote_nobody(void **state)
+{
+    (void)state;
+    struct bench bench = begin_confirmed(2);
+    receive(&bench, 1, MONTH_MS, 0, 1000);
+    receive(&bench, 1, 0, 0, 1100);
+    receive(&bench, 2, MONTH_MS, 0, 1200);
+    assert_clock(RF_CLOCK_RIGHT, &bench, 1200);
+    assert_int_equal(EPOCH_MS + 1200, confirmed_ms(&bench, 1200));
+}
+
+/* Answers that are seconds apart confirm nothing, so the node asks all voters in the same round. */
+static void unconfirmed_clocks_ask_all_voters(void **state)
+{
+    (void)state;
+    struct bench bench = begin_among(nodes, 4);
+    answer(&bench, nodes, 1, 0, 0, 0);
+    (void)judge(&bench, 4, 2, 0);
+    answer(&bench, nodes + 1, 1, 0, 0, 4000);
+    assert_clock(RF_CLOCK_RIGHT, &bench, 4000);
+    assert_true(rf_clock_watch_wants(&bench.watch, 1, at(&bench, 4000)));
+    assert_true(rf_clock_watch_wants(&bench.watch, 2, at(&bench, 4000)));
+    answer(&bench, nodes, 2, 0, 0, 4100);
+    assert_clock(RF_CLOCK_RIGHT, &bench, 4100);
+    assert_int_equal(EPOCH_MS + 4100, confirmed_ms(&bench, 4100));
+    assert_false(rf_clock_watch_wants(&bench.watch, 1, at(&bench, 4100)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -398,6 +485,10 @@ int main(void)
         cmocka_unit_test(neighbours_confirm_nothing),
         cmocka_unit_test(domains_vote),
         cmocka_unit_test(delay_is_no_skew),
+        cmocka_unit_test(past_errors_confirm_nothing),
+        cmocka_unit_test(a_majority_agrees_at_the_same_time),
+        cmocka_unit_test(past_errors_outvote_nobody),
+        cmocka_unit_test(unconfirmed_clocks_ask_all_voters),
     };
     return cmocka_run_group_tests_name("clock_watch", tests, NULL, NULL);
 }
