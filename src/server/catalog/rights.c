@@ -340,22 +340,54 @@ static enum rf_rc check_offer(const struct rf_map *map, const struct rf_map_entr
     return RF_INVALID_VALUE;
 }
 
-/* Without this check, a rotation could undo a revocation or another rotation that the sender has not seen yet. */
+/* Without this check, a rotation or removal could undo a change that its sender has not seen yet. The hash alone would not tell, because a
+ * revoked secret can be imported again. The map's text is rewritten for the comparison, because earlier releases spelled it differently. */
 static enum rf_rc check_unchanged(const struct rf_map *map, const struct rf_map_entry *right,
                                   char ret_why[320])
 {
-    struct rf_slice text = rf_map_right_text(map, right->name);
-    json_t         *root = json_loadb((const char *)text.data, text.size, 0, NULL);
-    const char     *digits = json_string_value(json_object_get(root, "sha256"));
-    uint8_t         hash[32];
-    bool            is_same = digits != NULL && rf_hex_read(digits, sizeof(hash), hash) &&
-                              rf_slice_eq(rf_slice(hash, sizeof(hash)), right->previous);
-    json_decref(root);
-    if (!is_same) {
+    struct rf_tokens  *tokens = RF_NEW(struct rf_tokens);
+    struct rf_problems problems = {0};
+    struct rf_buf      text = {0};
+    enum rf_rc         rc = RF_NO_MEMORY;
+    if (tokens != NULL) {
+        struct rf_slice current = rf_map_right_text(map, right->name);
+        /* The reader needs the token's role to exist, but not its definition. */
+        tokens->n_roles = role_of(current, tokens->roles[0].name);
+        rc = take_right(right->name, current, tokens, &problems);
+    }
+    if (rc == RF_OK && tokens->n == 1) {
+        rf_rights_put_token(&text, &tokens->list[0]);
+    }
+    rc = rc == RF_NO_MEMORY || text.failed                   ? RF_NO_MEMORY
+         : rf_slice_eq(rf_buf_slice(&text), right->previous) ? RF_OK
+                                                             : RF_CONFLICT;
+    if (rc == RF_CONFLICT) {
         snprintf(ret_why, 320,
                  "another request has just rotated or revoked the token; see `ringfort token ls`");
     }
-    return is_same ? RF_OK : RF_CONFLICT;
+    rf_buf_fini(&text);
+    rf_problems_fini(&problems);
+    rf_mem_free(tokens);
+    return rc;
+}
+
+struct rf_map_entry rf_rights_replace_token(const struct rf_token *before,
+                                            const struct rf_token *after)
+{
+    struct rf_buf       previous = {0}, text = {0};
+    struct rf_map_entry entry = {0};
+    char                name[RF_RIGHT_NAME_MAX + 1];
+    snprintf(name, sizeof(name), RF_RIGHTS_TOKEN "%s", before->id);
+    rf_rights_put_token(&previous, before);
+    if (after != NULL) {
+        rf_rights_put_token(&text, after);
+    }
+    if (!previous.failed && !text.failed) {
+        entry = rf_map_entry_make(name, rf_buf_slice(&text), rf_buf_slice(&previous));
+    }
+    rf_buf_fini(&previous);
+    rf_buf_fini(&text);
+    return entry;
 }
 
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,

@@ -34,11 +34,15 @@ struct rf_inactive {
 bool rf_inactive_next(const struct rf_auth *auth, size_t *offset, struct rf_inactive *ret_entry);
 
 /* Can the cluster get this role or token, or lose it? RF_OK; RF_INVALID_VALUE, RF_NOT_FOUND or RF_CONFLICT with a sentence.
- * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it. If it has `previous`, it
- * replaces or removes an active token only while that is the hash of its secret (compare-and-set).
+ * @param file what the node's tokens file has; @param right its definition is valid; an empty one removes it. It may also be from
+ * rf_rights_replace_token.
  * Thread: any. */
 enum rf_rc rf_rights_check(const struct rf_map *map, const struct rf_tokens *file,
                            const struct rf_map_entry *right, char ret_why[320]);
+/* Makes the change that replaces an active token, but only while the map still has it as `before` (compare-and-set). The caller owns its
+ * reference. All zero without memory. @param after NULL removes the token. Thread: any. */
+struct rf_map_entry rf_rights_replace_token(const struct rf_token *before,
+                                            const struct rf_token *after);
 /* Appends the text of a token in the map. Times are rounded down to seconds. A token with `created_ms` or a previous secret needs
  * RF_FEATURE_TOKEN_ROTATION. Thread: any. */
 void rf_rights_put_token(struct rf_buf *text, const struct rf_token *token);

@@ -298,21 +298,37 @@ static void rotated_tokens_keep_their_text(void **state)
     rf_problems_fini(&problems);
 }
 
-/* A rotation by a node that has missed a revocation or another rotation must not undo it. */
+#define TOKEN_A(role, hash, more)                                                                  \
+    "{\"id\":\"a\",\"role\":\"" role "\",\"sha256\":\"" hash "\"" more "}"
+
+/* A rotation or removal by a node that has missed another change of the token must not undo it. */
 static void stale_rotations_are_refused(void **state)
 {
-    struct rf_map       map = {.epoch = 1};
-    uint8_t             hash[32];
-    char                why[320];
-    struct rf_map_entry rotation = {
-        .name = "token/a", .definition = KEY(ROTATED), .previous = rf_slice(hash, sizeof(hash))};
+    static const struct {
+        const char *text; /* in the map */
+        enum rf_rc  rc;
+    } cases[] = {
+        {TOKEN_A("shop", HASH_2, ",\"expires\":\"1970-01-02T00:00:00Z\""), RF_OK},
+        {TOKEN_A("shop", HASH_2, ", \"expires\": \"1970-01-02T01:00:00+01:00\""), RF_OK},
+        {TOKEN_A("shop", HASH_1, ",\"expires\":\"1970-01-02T00:00:00Z\""), RF_CONFLICT},
+        {TOKEN_A("monitor", HASH_2, ",\"expires\":\"1970-01-02T00:00:00Z\""), RF_CONFLICT},
+        {TOKEN_A("shop", HASH_2, ""), RF_CONFLICT},
+        {"", RF_CONFLICT},
+    };
+    struct rf_map   map = {.epoch = 1};
+    struct rf_token token = {.id = "a", .role = "shop", .expires_ms = RF_TOKEN_DAY_MS};
+    char            why[320];
     (void)state;
-    memset(hash, 0x22, sizeof(hash));
-    assert_int_equal(RF_CONFLICT, rf_rights_check(&map, &auth.tokens, &rotation, why));
-    assert_null(rf_map_grant(&map, "token/a", KEY(ROTATED)));
-    assert_int_equal(RF_OK, rf_rights_check(&map, &auth.tokens, &rotation, why));
-    memset(hash, 0x11, sizeof(hash));
-    assert_int_equal(RF_CONFLICT, rf_rights_check(&map, &auth.tokens, &rotation, why));
+    memset(token.sha256, 0x22, sizeof(token.sha256));
+    struct rf_map_entry rotation = rf_rights_replace_token(&token, &token);
+    struct rf_map_entry removal = rf_rights_replace_token(&token, NULL);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_null(rf_map_grant(&map, "token/a", rf_slice_str(cases[i].text)));
+        assert_int_equal(cases[i].rc, rf_rights_check(&map, &auth.tokens, &rotation, why));
+        assert_int_equal(cases[i].rc, rf_rights_check(&map, &auth.tokens, &removal, why));
+    }
+    rf_blob_drop(rotation.blob);
+    rf_blob_drop(removal.blob);
     rf_map_fini(&map);
 }
 

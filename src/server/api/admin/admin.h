@@ -81,9 +81,9 @@ void rf_api_decommission(struct rf_exchange *exchange);
  * @param members JSON fields for the response; the function takes ownership */
 void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command command, const char *name,
                    struct rf_slice text, uint16_t status, struct rf_buf *members);
-/* As rf_api_change for a GRANT, but replaces the token in the map only if its secret still has this hash. */
-void rf_api_replace_token(struct rf_exchange *exchange, const char *name, struct rf_slice text,
-                          const uint8_t sha256[32], struct rf_buf *members);
+/* As rf_api_change for a GRANT, but replaces the token in the map only if it is still as `before`. */
+void rf_api_replace_token(struct rf_exchange *exchange, const struct rf_token *before,
+                          const struct rf_token *after, struct rf_buf *members);
 /* Dry run of a table definition: responds with the error that a DEFINE would give, or else with "state": "checked". Nothing changes. */
 void rf_api_check_definition(struct rf_exchange *exchange, const char *name, struct rf_slice text);
 

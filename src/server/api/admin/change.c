@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "http/json.h"
 #include "server/api/admin/admin.h"
+#include "server/catalog/rights.h"
 #include "server/host/control_host.h"
 
 #define CHANGES 2u /* the definition, and the confirmation by the other nodes */
@@ -114,11 +115,11 @@ void rf_api_change(struct rf_exchange *exchange, enum rf_topology_command comman
                 members, false);
 }
 
-void rf_api_replace_token(struct rf_exchange *exchange, const char *name, struct rf_slice text,
-                          const uint8_t sha256[32], struct rf_buf *members)
+void rf_api_replace_token(struct rf_exchange *exchange, const struct rf_token *before,
+                          const struct rf_token *after, struct rf_buf *members)
 {
-    send_change(exchange, RF_TOPOLOGY_GRANT, rf_map_entry_make(name, text, rf_slice(sha256, 32)),
-                200, members, false);
+    send_change(exchange, RF_TOPOLOGY_GRANT, rf_rights_replace_token(before, after), 200, members,
+                false);
 }
 
 void rf_api_check_definition(struct rf_exchange *exchange, const char *name, struct rf_slice text)

@@ -315,9 +315,9 @@ void rf_api_token_revoke(struct rf_exchange *exchange)
     change_named(exchange, means_inactive ? INACTIVE_TOKEN : RF_RIGHTS_TOKEN, "id", "");
 }
 
-/* Gives the token a new secret. The text for the map has its hash, and the response has the secret: nobody can read it again.
- * False: there are no random bytes, or no memory. */
-static bool make_secret(struct rf_token *token, struct rf_buf *text, struct rf_buf *members)
+/* Gives the token a new secret. The token gets its hash, and the response has the secret: nobody can read it again.
+ * False: there are no random bytes. */
+static bool make_secret(struct rf_token *token, struct rf_buf *members)
 {
     char secret[RF_TOKEN_SIZE];
     if (!rf_token_make(secret, token->sha256)) {
@@ -325,9 +325,8 @@ static bool make_secret(struct rf_token *token, struct rf_buf *text, struct rf_b
     }
     put_token(members, token);
     rf_json_text(members, "token", secret);
-    rf_rights_put_token(text, token);
     OPENSSL_cleanse(secret, sizeof(secret));
-    return !text->failed;
+    return true;
 }
 
 static struct rf_token name_token(const char *id, const char *role)
@@ -381,7 +380,9 @@ static void create_token(struct rf_exchange *exchange, struct rf_token token, co
     if ((atomic_load(&exchange->host->base.server->features) & RF_FEATURE_TOKEN_ROTATION) == 0) {
         token.created_ms = 0;
     }
-    if (make_secret(&token, &text, &members)) {
+    bool has_secret = make_secret(&token, &members);
+    rf_rights_put_token(&text, &token);
+    if (has_secret && !text.failed) {
         audit_token(exchange, token.id, token.role);
         change(exchange, RF_RIGHTS_TOKEN, token.id, rf_buf_slice(&text), 201, &members);
     } else {
@@ -475,8 +476,7 @@ static void rotate_token(struct rf_exchange *exchange, const struct rf_token *be
                          struct rotation rotation)
 {
     struct rf_token token = *before;
-    struct rf_buf   text = {0}, members = {0};
-    char            name[RF_RIGHT_NAME_MAX + 1];
+    struct rf_buf   members = {0};
     if (rotation.expires != NULL && strcmp(rotation.expires, "never") == 0) {
         token.expires_ms = RF_TOKEN_LASTS;
         token.created_ms = 0;
@@ -486,17 +486,15 @@ static void rotate_token(struct rf_exchange *exchange, const struct rf_token *be
     const char *why = keep_previous(before, rotation, get_time_ms(exchange), &token);
     if (why != NULL) {
         rf_exchange_problem(exchange, RF_CONFLICT, why, NULL);
-    } else if (make_secret(&token, &text, &members)) {
+    } else if (make_secret(&token, &members)) {
         if (token.previous_expires_ms != 0) {
             rf_rights_put_time(&members, "previous_expires", token.previous_expires_ms);
         }
-        snprintf(name, sizeof(name), RF_RIGHTS_TOKEN "%s", token.id);
         audit_token(exchange, token.id, token.role);
-        rf_api_replace_token(exchange, name, rf_buf_slice(&text), before->sha256, &members);
+        rf_api_replace_token(exchange, before, &token, &members);
     } else {
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
     }
-    rf_buf_fini(&text);
     rf_buf_fini(&members);
 }
 

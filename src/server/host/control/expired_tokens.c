@@ -1,7 +1,6 @@
 #include "server/host/control/expired_tokens.h"
 
 #include <jansson.h>
-#include <stdio.h>
 
 #include "base/log.h"
 #include "base/mem.h"
@@ -105,27 +104,19 @@ static void release(struct rf_task *task)
 }
 
 /* Proposes to remove the token, or only its previous secret. All other overdue tokens go with it. Without memory, the next tick retries. */
-static void propose_removal(struct rf_control_host *host, struct rf_token token, bool is_whole)
+static void propose_removal(struct rf_control_host *host, const struct rf_token *token,
+                            bool is_whole)
 {
     struct removal *ask = RF_NEW(struct removal);
-    struct rf_buf   text = {0};
-    char            name[RF_RIGHT_NAME_MAX + 1];
+    struct rf_token rest = *token;
     if (ask == NULL) {
         return;
     }
-    snprintf(name, sizeof(name), RF_RIGHTS_TOKEN "%s", token.id);
-    if (!is_whole) {
-        token.previous_expires_ms = 0;
-        rf_rights_put_token(&text, &token);
-    }
+    rest.previous_expires_ms = 0;
     ask->base = (struct rf_topology_ask){
         .task.release = release, .changes = &ask->change, .n_changes = 1, .write = end_removal};
     ask->change.command = RF_TOPOLOGY_GRANT;
-    if (!text.failed) {
-        ask->change.entry = rf_map_entry_make(name, rf_buf_slice(&text),
-                                              rf_slice(token.sha256, sizeof(token.sha256)));
-    }
-    rf_buf_fini(&text);
+    ask->change.entry = rf_rights_replace_token(token, is_whole ? NULL : &rest);
     host->expired_tokens.is_asking = ask->change.entry.blob != NULL;
     if (!host->expired_tokens.is_asking || rf_topology_run(&ask->base.task, &host->base)) {
         rf_task_free(&ask->base.task);
@@ -156,7 +147,7 @@ static void remove_overdue(struct rf_control_host *host)
         bool                   is_whole = is_overdue(token->expires_ms, now_ms);
         if (is_whole || (retired_ms != 0 &&
                          (needs_room ? retired_ms <= now_ms : is_overdue(retired_ms, now_ms)))) {
-            propose_removal(host, *token, is_whole);
+            propose_removal(host, token, is_whole);
             return;
         }
     }
