@@ -5,18 +5,23 @@
 #define WARN_MAX_MS (30 * RF_TOKEN_DAY_MS)
 #define SHORT_LIVED_MS (10 * RF_TOKEN_DAY_MS)
 
+uint64_t rf_expiry_warning_ms(uint64_t created_ms, uint64_t expires_ms)
+{
+    if (expires_ms == RF_TOKEN_LASTS || expires_ms < created_ms + SHORT_LIVED_MS) {
+        return UINT64_MAX;
+    }
+    uint64_t quarter_ms = (expires_ms - created_ms) / 4;
+    return expires_ms - (quarter_ms < WARN_MAX_MS ? quarter_ms : WARN_MAX_MS);
+}
+
 bool rf_token_needs_warning(const struct rf_auth *auth, uint32_t index, uint64_t now_ms)
 {
     rf_assert(index < auth->tokens.n);
     const struct rf_token *token = &auth->tokens.list[index];
     bool has_successor = index != 0 && strcmp(auth->tokens.list[index - 1].id, token->id) == 0;
-    if (auth->open || has_successor || token->expires_ms == RF_TOKEN_LASTS ||
-        token->expires_ms < token->created_ms + SHORT_LIVED_MS) {
-        return false;
-    }
-    uint64_t quarter_ms = (token->expires_ms - token->created_ms) / 4;
-    uint64_t warn_ms = quarter_ms < WARN_MAX_MS ? quarter_ms : WARN_MAX_MS;
-    return now_ms >= token->expires_ms - warn_ms && now_ms < token->expires_ms + RF_TOKEN_KEPT_MS;
+    return !auth->open && !has_successor &&
+           now_ms >= rf_expiry_warning_ms(token->created_ms, token->expires_ms) &&
+           now_ms < token->expires_ms + RF_TOKEN_KEPT_MS;
 }
 
 uint32_t rf_tokens_expiring(const struct rf_auth *auth, uint64_t now_ms,

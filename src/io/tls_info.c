@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "io/tls_private.h"
 
 void rf_tls_common_name(const X509 *certificate, char ret_name[RF_TLS_NAME_SIZE])
@@ -23,6 +24,14 @@ static void write_time(const ASN1_TIME *time, char ret_text[32])
     struct tm parts = {0};
     (void)ASN1_TIME_to_tm(time, &parts);
     strftime(ret_text, 32, "%Y-%m-%dT%H:%M:%SZ", &parts);
+}
+
+uint64_t rf_tls_start_ms(const X509 *certificate)
+{
+    struct tm parts;
+    time_t    start_s =
+        ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &parts) == 1 ? timegm(&parts) : 0;
+    return start_s > 0 ? (uint64_t)start_s * 1000 : 0;
 }
 
 void rf_tls_explain_client(const SSL *ssl, const char *cluster, char ret_why[128])
@@ -61,6 +70,11 @@ void rf_tls_explain_client(const SSL *ssl, const char *cluster, char ret_why[128
         snprintf(ret_why, 128, "cannot be verified: %s", X509_verify_cert_error_string(error));
     }
     ERR_clear_error();
+}
+
+void rf_tls_write_ca_id(const struct rf_ca_key *key, char ret_id[RF_CA_ID_SIZE])
+{
+    rf_hex_write(key->sha256, RF_CA_ID_SIZE / 2, ret_id);
 }
 
 /* Finds the root CA of the context's own certificate. False: its chain does not lead to one that the context trusts. */

@@ -8,6 +8,8 @@
 
 /* Writes the common name of a certificate, with '?' for each byte that is not printable ASCII. */
 void rf_tls_common_name(const X509 *certificate, char ret_name[RF_TLS_NAME_SIZE]);
+/* Returns when a certificate became valid, in milliseconds since the epoch, or 0 if that was earlier. */
+uint64_t rf_tls_start_ms(const X509 *certificate);
 /* Writes why the certificate that a client has shown in the handshake gave it no role, worded to follow "the certificate". */
 void rf_tls_explain_client(const SSL *ssl, const char *cluster, char ret_why[128]);
 
@@ -15,6 +17,13 @@ void rf_tls_explain_client(const SSL *ssl, const char *cluster, char ret_why[128
 struct rf_ca_key {
     unsigned char sha256[SHA256_DIGEST_LENGTH];
 };
+
+#define RF_CA_ID_SIZE 17u
+
+/* Hashes the public key of a certificate. @param certificate may be NULL, which fails */
+bool rf_tls_get_key(const X509 *certificate, struct rf_ca_key *ret_key);
+/* Writes the short form of a key, by which the API names a CA. */
+void rf_tls_write_ca_id(const struct rf_ca_key *key, char ret_id[RF_CA_ID_SIZE]);
 
 /* A CA that a context trusts. */
 struct rf_tls_ca {

@@ -13,8 +13,6 @@ int64_t rf_tls_seconds_until(const ASN1_TIME *then);
 /* OpenSSL verification callback for revocation. The issuer of a node's or client's certificate must have a CRL. Higher CAs are checked only if they
  * have one. */
 int rf_tls_judge_revocation(int valid, X509_STORE_CTX *store);
-/* Hashes the public key of a certificate. @param certificate may be NULL, which fails */
-bool rf_tls_get_key(const X509 *certificate, struct rf_ca_key *ret_key);
 /* Like rf_tls_identity, but takes a certificate instead of a connection. */
 bool rf_tls_certificate_identity(X509 *certificate, const char *kind, char ret_cluster[64],
                                  char ret_name[64]);

@@ -129,7 +129,7 @@ static X509 *new_certificate(EVP_PKEY *key, const char *common_name)
 }
 
 /* Sets the certificate's serial number and validity period, and signs it.
- * @param issuer NULL for a self-signed certificate; @param days 0 keeps its expiry */
+ * @param issuer NULL for a self-signed certificate; @param days 0 keeps its validity period */
 static bool sign(X509 *certificate, const X509 *issuer, EVP_PKEY *issuer_key, long days)
 {
     BIGNUM *serial = BN_new();
@@ -138,9 +138,9 @@ static bool sign(X509 *certificate, const X509 *issuer, EVP_PKEY *issuer_key, lo
         BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL &&
         X509_set_issuer_name(certificate,
                              X509_get_subject_name(issuer == NULL ? certificate : issuer)) == 1 &&
-        X509_gmtime_adj(X509_getm_notBefore(certificate), -CLOCK_SLACK_S) != NULL &&
         (days == 0 ||
-         X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL);
+         (X509_gmtime_adj(X509_getm_notBefore(certificate), -CLOCK_SLACK_S) != NULL &&
+          X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL) != NULL));
     BN_free(serial);
     if (made && issuer != NULL &&
         ASN1_TIME_compare(X509_get0_notAfter(certificate), X509_get0_notAfter(issuer)) > 0) {

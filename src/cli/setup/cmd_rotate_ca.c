@@ -5,11 +5,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/hex.h"
 #include "cli/command/command.h"
 #include "cli/setup/ca_status.h"
 #include "cli/setup/site.h"
 #include "cli/term/output.h"
+#include "io/tls_info.h"
 
 #define CHECKS                                                                                     \
     5u /* one a second, because a node needs two seconds to load a file that was just copied */
@@ -37,14 +37,14 @@ static const struct rf_cli_option option_table[] = {
 /* The CA's entry in a node's response, or NULL. */
 static json_t *find_ca(json_t *node, const X509 *certificate)
 {
-    unsigned char hash[SHA256_DIGEST_LENGTH];
-    char          id[17];
-    json_t       *ca = NULL;
-    size_t        i = 0;
-    if (certificate == NULL || X509_pubkey_digest(certificate, EVP_sha256(), hash, NULL) != 1) {
+    struct rf_ca_key key;
+    char             id[RF_CA_ID_SIZE];
+    json_t          *ca = NULL;
+    size_t           i = 0;
+    if (!rf_tls_get_key(certificate, &key)) {
         return NULL;
     }
-    rf_hex_write(hash, sizeof(id) / 2, id);
+    rf_tls_write_ca_id(&key, id);
     json_array_foreach (json_object_get(node, "authorities"), i, ca) {
         if (rf_cli_is(ca, "key_id", id)) {
             return ca;

@@ -112,10 +112,12 @@ struct rf_server {
     _Atomic uint8_t  clock;          /* enum rf_clock_state: are writes stamped (D7)? */
     _Atomic bool     clock_is_tied;  /* as in struct rf_clock_verdict */
     _Atomic int64_t  clock_ahead_ms; /* this clock minus another member's, when this one is off */
-    _Atomic uint32_t features;       /* of the map (ring/features.h); 0 before admission */
-    _Atomic uint32_t n_clients;      /* connections */
-    _Atomic uint32_t n_accepted;     /* links of peers so far; the threads take them in turn */
-    _Atomic uint32_t n_log_reads;    /* of the change log, under way */
+    /* When a client last used a certificate that expires soon, by the wall clock; 0: never. */
+    _Atomic uint64_t expiring_certificate_ms;
+    _Atomic uint32_t features;    /* of the map (ring/features.h); 0 before admission */
+    _Atomic uint32_t n_clients;   /* connections */
+    _Atomic uint32_t n_accepted;  /* links of peers so far; the threads take them in turn */
+    _Atomic uint32_t n_log_reads; /* of the change log, under way */
     _Atomic uint64_t
         rows_given_up_ms; /* when a volatile table last lost rows for good; 0: not in this run */
     _Atomic uint64_t          old_rows_until_ms; /* rf_control_old_rows_until_ms */

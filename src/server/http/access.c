@@ -82,6 +82,9 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
             rf_report_certificate(exchange, ret_detail);
             return RF_UNAUTHENTICATED;
         }
+        if (exchange->expires_ms != 0 && now.wall_ms >= exchange->conn->expiry_check_ms) {
+            rf_report_certificate_expiry(exchange);
+        }
         snprintf(principal, sizeof(exchange->principal), "role:%.58s", role); /* of a certificate */
     } else if (rf_ok(rf_auth_check(auth, header, cluster_ms, &secret))) {
         const struct rf_token *token = rf_auth_token(auth, secret);

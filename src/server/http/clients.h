@@ -85,10 +85,12 @@ struct rf_clients {
     uv_timer_t             readers_timer;
     /* One limiter for status 500, and one for all other failures, which may be far more frequent. */
     struct rf_failure_log failures[2];
-    /* The limiter of credential_report.c, which counts by the minute. */
-    struct rf_failure_log refused_certificates;
-    struct rf_http_conn  *conns;
-    uint32_t              n_conns;
+    /* The limiters of credential_report.c, which count by the minute. */
+    struct rf_failure_log refused_certificates, expiring_certificates;
+    /* Hashes of the expiring certificates that were logged, each with the hour in which that happened. */
+    uint64_t             logged_certificates[64];
+    struct rf_http_conn *conns;
+    uint32_t             n_conns;
     /* Requests that are still running after their clients disconnected. */
     struct rf_exchange *orphans;
     struct rf_exchange *spares; /* finished exchanges whose memory is kept for reuse */

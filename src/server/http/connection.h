@@ -78,6 +78,8 @@ struct rf_http_conn {
     char     role[64]; /* as its certificate has it; "": it has shown none */
     /* When that certificate expires, by the wall clock; 1: it is revoked; 0: there is none. */
     uint64_t role_end_ms;
+    /* When credential_report.c next looks at that expiry; 0: with the first request. */
+    uint64_t expiry_check_ms;
     char last_table[64]; /* whose definition the client has last asked for (api/admin/tables.c) */
     /* Its life (connection.c). */
     struct rf_address *address; /* where it counts (addresses.h); NULL: nowhere */

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import threading
+import time
 
 import pytest
 from harness.cluster import BIN, until
@@ -207,6 +208,17 @@ def test_a_rotation_keeps_revocations_and_expiry_dates(operator):
 
 
 @pytest.mark.slow
+def test_a_rotation_keeps_the_lifetime(operator):
+    """Otherwise a certificate near its end would seem short-lived, and nodes would not warn of its expiry."""
+    def dates():
+        return subprocess.run(["openssl", "x509", "-noout", "-dates", "-in", operator.site / "clients/app.crt"], check=True, capture_output=True).stdout
+    before, second = dates(), int(time.time())
+    operator.cert("rotate-ca", "start")
+    until(lambda: int(time.time()) > second, "the next second begins")
+    complete(operator)
+    assert dates() == before
+
+
 def test_a_lost_key_is_replaced(operator):
     (operator.site / "ca.key").unlink()
     assert "rotate-ca" in operator.cert("renew", code=1)

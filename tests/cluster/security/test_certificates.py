@@ -8,6 +8,7 @@ import time
 import pytest
 from harness.cluster import Cluster, until
 from harness.edge import Raw, hello, make_ca, make_cert, one_node, run, start_fails
+from harness.mishaps import set_clock
 from harness.rights import Client
 from harness.settings import SHORT_TIMEOUT
 
@@ -32,12 +33,13 @@ class Authority:
     def ca(self, *words):
         run("openssl", "ca", "-batch", "-config", self.folder / "ca.conf", "-keyfile", self.folder / "ca.key", "-cert", self.folder / "ca.crt", *words)
 
-    def sign(self, out, extensions, end=None, curve="P-256"):
+    def sign(self, out, extensions, end=None, curve="P-256", start=None):
         crt, key, csr, ext = (out.with_suffix(suffix) for suffix in (".crt", ".key", ".csr", ".ext"))
         ext.write_text(extensions)
         run("openssl", "req", "-newkey", "ec", "-pkeyopt", f"ec_paramgen_curve:{curve}", "-nodes", "-subj", f"/CN={out.parent.name}-{out.name}",
             "-keyout", key, "-out", csr)
-        self.ca("-notext", "-in", csr, "-extfile", ext, "-enddate", as_time(end or time.time() + 86400), "-out", crt)
+        self.ca("-notext", "-in", csr, "-extfile", ext, "-enddate", as_time(end or time.time() + 86400), "-out", crt,
+                *(("-startdate", as_time(start)) if start else ()))
         return crt, key
 
     def issue(self, uri, out, **more):
@@ -146,6 +148,41 @@ def test_a_refused_certificate_is_explained(node, root, tmp_path):
     assert Client(node.cluster, node.cluster.token, tuple(map(str, expired))).ask(node, "GET", "/admin/v1/tables").ok
     flood = Session(node, expired, VERSIONS[1])
     assert {flood.status() for _ in range(30)} == {401} and node.log().count("client_certificate_refused") <= 20
+
+
+def test_a_certificate_that_expires_soon_is_reported(node, root, tmp_path):
+    """Also on a resumed session, and on a connection that was opened before the warnings begin."""
+    now, hour, day = int(time.time()), 3600, 86400
+    ca = root.folder / "ca.crt"  # it must outlast the clients' certificates
+    run("openssl", "x509", "-in", ca, "-key", root.folder / "ca.key", "-days", "100", "-out", tmp_path / "longer.crt")
+    trusted = node.cluster.dir / "ca.crt"
+    trusted.write_text(trusted.read_text().replace(ca.read_text(), (tmp_path / "longer.crt").read_text()))
+    reload(node)
+
+    def connect(name, start, end):
+        session = Session(node, root.issue(ROLE, tmp_path / name, start=now + start, end=now + end), VERSIONS[1])
+        assert (session.status(), session.status(), session.status()) == (200, 200, 200) and session.socket.session_reused
+        return session
+
+    def logged():
+        return re.findall(r'event=client_certificate_expires remote=127.0.0.1:\d+ name="[^"]*-(\w+)" serial="[0-9A-F]+" .* expires at (\S+),', node.log())
+
+    def is_reported():
+        return "client_certificate_expires" in [one["code"] for one in node.request("GET", "/admin/v1/health").json()["problems"]]
+    connect("brief", -6 * day, day)
+    later = connect("later", -300 * day, 30 * day + 3 * hour)
+    assert not is_reported()
+    connect("ending", -300 * day, 3 * day)
+    until(lambda: is_reported() and logged(), "health and the log warn")
+    assert logged() == [("ending", time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now + 3 * day)))]
+    assert 'ringfort_node_problem{code="client_certificate_expires"} 1' in node.request("GET", "/metrics").text
+    flood = connect("flood", -300 * day, 3 * day)
+    assert {flood.status() for _ in range(30)} == {200} and len(logged()) == 2
+    assert later.status() == 200
+    set_clock(node, 2 * hour * 1000)
+    until(lambda: later.send(STATUS).response()[0] == 200 and not is_reported(), "the problem ends")
+    set_clock(node, 4 * hour * 1000)
+    until(lambda: later.send(STATUS).response()[0] == 200 and is_reported() and logged()[-1][0] == "later", "the open connection is reported")
 
 
 def test_a_revoked_authority(node, root, tmp_path):

@@ -1,6 +1,5 @@
 /* GET /admin/v1/certificates: the certificate authorities (CAs) that this node trusts, and the open connections that depend on each.
  * An operator needs that to tell when a CA can be removed. The request visits the shard threads one after the other. */
-#include "base/hex.h"
 #include "base/mem.h"
 #include "http/json.h"
 #include "io/tls_info.h"
@@ -11,7 +10,6 @@
 
 #define CAS_MAX 256u
 #define CLIENTS_MAX 10u /* names for each CA */
-#define KEY_ID_BYTES 8u
 
 struct usage {
     uint32_t n_nodes, n_clients; /* connections */
@@ -83,8 +81,8 @@ static bool count_shard(struct rf_task *task, struct rf_thread *thread)
 
 static void put_ca(struct rf_buf *body, const struct rf_tls_ca *ca, const struct usage *usage)
 {
-    char id[2 * KEY_ID_BYTES + 1];
-    rf_hex_write(ca->key.sha256, KEY_ID_BYTES, id);
+    char id[RF_CA_ID_SIZE];
+    rf_tls_write_ca_id(&ca->key, id);
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "name", ca->name);
     rf_json_text(body, "key_id", id);

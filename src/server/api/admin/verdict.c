@@ -110,6 +110,10 @@ static const struct trouble {
     {RF_ALARM_CERTIFICATE, "certificate_expires", "has a certificate that expires within 30 days",
      "have certificates that expire within 30 days",
      "Run `ringfort cert renew`. `ringfort status` on @ names the file."},
+    {RF_ALARM_CLIENT_CERTIFICATE, "client_certificate_expires",
+     "has a client whose certificate expires soon", "have clients whose certificates expire soon",
+     "`client_certificate_expires` in the log of @ names it. Run `ringfort cert renew NAME`, and restart the client with the new "
+     "certificate. This problem ends an hour after the last use of the old one."},
     {RF_ALARM_TOKEN, "token_expires", "has an access token that expires soon or has just expired",
      "have an access token that expires soon or has just expired",
      "`ringfort token ls` marks it. Run `ringfort token rotate NAME --expires TIME` and give its clients the new secret, or revoke it. "

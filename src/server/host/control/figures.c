@@ -19,6 +19,8 @@
 #include "server/host/shard_host.h"
 
 #define HOOK_LAG_MAX_S 60u
+/* The alarm outlasts the client's last request by so long, so that a short job also raises an alert. */
+#define CLIENT_CERTIFICATE_MS 3600000u
 
 /* ---- Alarms ------------------------------------------------------------------------------- */
 
@@ -51,6 +53,12 @@ static bool has_expiring_token(const struct rf_server *server)
     return auth != NULL && rf_tokens_expiring(auth, rf_clock_now().wall_ms, NULL, 0) != 0;
 }
 
+static bool has_expiring_client(const struct rf_server *server)
+{
+    uint64_t used_ms = atomic_load(&server->expiring_certificate_ms);
+    return used_ms != 0 && rf_clock_now().wall_ms - used_ms < CLIENT_CERTIFICATE_MS;
+}
+
 static uint64_t find_alarms(const struct rf_control_host     *host,
                             const struct rf_shard_host_stats *stats)
 {
@@ -63,6 +71,7 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
            (atomic_load(&server->cut_off) ? RF_ALARM_CUT_OFF : 0) |
            (rf_tls_left_s(server) < RF_TLS_WARN_S ? RF_ALARM_CERTIFICATE : 0) |
            (has_expiring_token(server) ? RF_ALARM_TOKEN : 0) |
+           (has_expiring_client(server) ? RF_ALARM_CLIENT_CERTIFICATE : 0) |
            (stats->merges_off != 0 ? RF_ALARM_COMPACTION_OFF : 0) |
            (host->repairs.paused || host->repairs.interval_ms == 0 ? RF_ALARM_REPAIR_OFF : 0) |
            (stats->store.damages + stats->store.lost_partitions != 0 ? RF_ALARM_DAMAGED : 0) |
