@@ -2,13 +2,13 @@
 
 #include <netdb.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
 #include "io/clock.h"
+#include "io/detached.h"
 #include "io/listener.h"
 
 #define BUCKETS 256u
@@ -186,24 +186,9 @@ static void *run_lookups(void *unused)
     return unused;
 }
 
-/* Starts a detached thread with all signals blocked. Nobody joins it, so an unresponsive DNS server cannot delay the exit of the process. */
-static bool start_thread(void)
-{
-    pthread_t thread;
-    sigset_t  all, before;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool is_started = pthread_create(&thread, NULL, run_lookups, NULL) == 0;
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (is_started) {
-        pthread_detach(thread);
-    }
-    return is_started;
-}
-
 static void begin_lookup(struct name *name)
 {
-    n_threads += n_threads < THREADS_MAX && start_thread();
+    n_threads += n_threads < THREADS_MAX && rf_thread_start_detached(run_lookups, NULL);
     if (n_threads == 0) {
         end_lookup(name, &(struct rf_resolved){.failure = EAI_MEMORY});
         return;

@@ -29,6 +29,20 @@ ssize_t write(int fd, const void *bytes, size_t size)
     return syscall(SYS_write, fd, bytes, size);
 }
 """
+# Opening a file whose name begins with "audit" waits while the gate exists.
+HANGING_OPEN = """#include <linux/fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int open(const char *path, int flags, int mode)
+{
+    while (strstr(path, "/audit.") && access(getenv("RINGFORT_GATE"), F_OK) == 0)
+        usleep(10000);
+    return syscall(SYS_openat, AT_FDCWD, path, flags, mode);
+}
+int open64(const char *path, int flags, int mode) { return open(path, flags, mode); }
+"""
 
 
 def on_socket(node, *words):
@@ -155,6 +169,29 @@ def test_a_crash_while_the_disk_hangs(tmp_path):
         until(lambda: not spool_files(node), "a disk that recovers leaves no spool file")
         cluster.restart()
         assert written(audit.read(node.dir / "audit.log")) == [*keys, "late"]
+
+
+def test_a_reload_while_the_disk_hangs(tmp_path):
+    """T9. The control thread also sends the node's heartbeats, so it must not wait for the audit disk."""
+    gate = tmp_path / "gate"
+    with preloaded(tmp_path, HANGING_OPEN, RINGFORT_GATE=gate), one_node(audit.SETTINGS) as cluster:
+        (node,) = cluster.nodes
+
+        def reload(settings):
+            node.configure(settings)
+            return node.request("POST", "/admin/v1/config/reload", timeout=20)
+        until(lambda: audit.read(node.dir / "audit.log"), "the file is open")
+        gate.touch()
+        try:
+            assert reload({"audit.read": '["*"]'}).ok
+            until(lambda: "op=reload" in (node.dir / "audit.log").read_text(), "the settings apply")
+            assert "its disk does not respond" in reload({"audit.file": "audit.new"}).json()["problems"]
+            request, headers = audit.traced()
+            node.request("GET", "/api/v1/item?key=k", headers=headers)
+            assert audit.lines_of(node, request)[0]["op"] == "get"
+        finally:
+            gate.unlink()
+        until(lambda: reload({}).ok and audit.read(node.dir / "audit.new"), "the new file is in use")
 
 
 def test_lines_that_an_earlier_release_has_kept():

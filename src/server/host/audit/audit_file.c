@@ -9,11 +9,14 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "io/detached.h"
 #include "server/host/audit/audit_rotation.h"
 
 #define PIPE_PATIENCE_MS 1000
 #define CHOWN_PATIENCE_MS 200u
 #define HANG_MS 5000u
+#define PROBE_MS 1000u /* far below the default of cluster.dead_after */
 #define LOOK_MS 10u
 
 static bool is_open_as(const char *path, int fd)
@@ -47,19 +50,83 @@ static int open_file(const char *path, int64_t file_mode)
     return fd;
 }
 
-bool rf_audit_file_check(const struct rf_node_config *config, struct rf_problems *problems)
+/* ---- Checking the setting ---- */
+
+/* An attempt to open a file on a separate thread. That thread and the waiting one both own it. */
+struct probe {
+    struct rf_audit_config config;
+    _Atomic int            error; /* errno; ETIMEDOUT until there is a result */
+    _Atomic uint32_t       n_owners;
+};
+
+/* Returns 0 or an errno. */
+static int try_to_open(const struct rf_audit_config *config)
 {
-    if (config->audit.file[0] == 0) {
-        return true;
-    }
-    int fd = open_file(config->audit.file, config->audit.file_mode);
+    int fd = open_file(config->file, config->file_mode);
     if (fd < 0) {
-        rf_problem_of(problems, config->path, "audit.file", "cannot open %s: %s",
-                      config->audit.file, uv_strerror(-errno));
-        return false;
+        return errno;
     }
     close(fd);
-    return true;
+    return 0;
+}
+
+static void drop_probe(struct probe *probe)
+{
+    if (atomic_fetch_sub(&probe->n_owners, 1) == 1) {
+        rf_mem_free(probe);
+    }
+}
+
+static void *run_probe(void *argument)
+{
+    struct probe *probe = argument;
+    atomic_store(&probe->error, try_to_open(&probe->config));
+    drop_probe(probe);
+    return NULL;
+}
+
+/* Like try_to_open, but returns ETIMEDOUT after PROBE_MS. The thread is not one of libuv's pool, which the process would wait for when it exits. */
+static int try_to_open_briefly(const struct rf_audit_config *config)
+{
+    struct probe *probe = RF_NEW(struct probe);
+    if (probe == NULL) {
+        return ENOMEM;
+    }
+    *probe = (struct probe){*config, ETIMEDOUT, 2};
+    if (!rf_thread_start_detached(run_probe, probe)) {
+        rf_mem_free(probe);
+        return EAGAIN;
+    }
+    for (uint32_t ms = 0; ms < PROBE_MS && atomic_load(&probe->error) == ETIMEDOUT; ms += LOOK_MS) {
+        uv_sleep(LOOK_MS);
+    }
+    int error = atomic_load(&probe->error);
+    drop_probe(probe);
+    return error;
+}
+
+static bool report_check(const struct rf_node_config *config, int error,
+                         struct rf_problems *problems)
+{
+    if (error != 0) {
+        rf_problem_of(problems, config->path, "audit.file", "cannot open %s: %s",
+                      config->audit.file,
+                      error == ETIMEDOUT ? "its disk does not respond" : uv_strerror(-error));
+    }
+    return error == 0;
+}
+
+bool rf_audit_file_check(const struct rf_node_config *config, struct rf_problems *problems)
+{
+    return config->audit.file[0] == 0 ||
+           report_check(config, try_to_open(&config->audit), problems);
+}
+
+bool rf_audit_file_check_change(const struct rf_audit_config *before,
+                                const struct rf_node_config *config, struct rf_problems *problems)
+{
+    return config->audit.file[0] == 0 || strcmp(config->audit.file, before->file) == 0 ||
+           report_check(config, try_to_open_briefly(&config->audit), problems);
 }
 
 /* ---- Functions that need the lock ---- */

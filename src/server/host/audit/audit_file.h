@@ -20,6 +20,10 @@ struct rf_audit_file {
 
 /* Checks that audit.file is unset or can be opened, and creates the file. Otherwise adds to `problems` and returns false. */
 bool rf_audit_file_check(const struct rf_node_config *config, struct rf_problems *problems);
+/* The same for a reload, whose thread also sends the node's heartbeats: it waits for the disk for at most a second. The file that is already in use
+ * is not checked, because the shard threads report its problems. */
+bool rf_audit_file_check_change(const struct rf_audit_config *before,
+                                const struct rf_node_config *config, struct rf_problems *problems);
 
 void rf_audit_file_init(struct rf_audit_file *file);
 void rf_audit_file_fini(struct rf_audit_file *file);

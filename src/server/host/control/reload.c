@@ -388,7 +388,7 @@ bool rf_server_reload(struct rf_server *server, struct rf_thread *control,
         rf_problem(&problems, "out of memory");
     } else if (rf_ok(rf_node_config_load(server->config_path, config, &problems))) {
         rf_node_config_fit(config, rf_memory_limit(""));
-        if (!rf_audit_file_check(config, &problems)) {
+        if (!rf_audit_file_check_change(&rf_server_config(server)->audit, config, &problems)) {
             config->audit = rf_server_config(server)->audit;
         }
         /* Compared with the configuration of the start: that one is in force. */
