@@ -28,8 +28,8 @@ struct creation {
     bool             only_share;
     json_t          *checkpoint; /* protected by the pool's lock while workers run */
     struct rf_id_set objects;
-    struct totals   *totals;       /* one entry for each slice of `tables` */
-    uint64_t         n_unreadable; /* selected tables that are left out because of their plugins */
+    struct totals   *totals; /* one entry for each slice of `tables` */
+    json_t *unreadable; /* names of selected tables that are left out because of their plugins */
 };
 
 static bool list_objects(struct rf_worker *worker, struct creation *creation)
@@ -165,6 +165,7 @@ static bool catch_up(struct rf_worker *worker, struct creation *creation)
 static bool check_tables(struct rf_worker *worker, struct creation *creation)
 {
     json_t *tables = json_object_get(creation->first, "tables");
+    creation->unreadable = json_array();
     for (size_t t = 0; t < json_array_size(tables); t++) {
         json_t     *table = json_array_get(tables, t);
         const char *name = rf_cli_text(table, "name");
@@ -181,14 +182,16 @@ static bool check_tables(struct rf_worker *worker, struct creation *creation)
             rf_notice(
                 "the table %s cannot be read, because its plugin is missing or disabled; see `ringfort health`",
                 name);
-            creation->n_unreadable++;
+            if (json_array_append(creation->unreadable, json_object_get(table, "name")) != 0) {
+                return RF_FAIL_NO_MEMORY(&worker->error);
+            }
         } else {
             return RF_FAIL(&worker->error, RF_CONFLICT,
                            "table %s: some nodes have it, and others say that it does not exist",
                            name);
         }
     }
-    return creation->n_unreadable == 0 || json_array_size(creation->tables) != 0 ||
+    return json_array_size(creation->unreadable) == 0 || json_array_size(creation->tables) != 0 ||
            RF_FAIL(&worker->error, RF_PLUGIN_OFF, "no table can be read");
 }
 
@@ -248,10 +251,11 @@ static json_t *describe_table(const struct creation *creation, size_t t, struct 
 static bool store_catalog(struct rf_worker *worker, const struct creation *creation,
                           struct totals *ret_all, struct rf_ref *ret_ref)
 {
-    json_t *catalog =
-        json_pack("{s[]sOsOso}", "tables", "roles", json_object_get(creation->inventory, "roles"),
-                  "tokens", json_object_get(creation->inventory, "tokens"), "left_out",
-                  rf_selection_left_out(creation->inventory, creation->tables));
+    json_t *catalog = json_pack(
+        "{s[]sOsOsosO*}", "tables", "roles", json_object_get(creation->inventory, "roles"),
+        "tokens", json_object_get(creation->inventory, "tokens"), "left_out",
+        rf_selection_left_out(creation->inventory, creation->tables), "unreadable",
+        json_array_size(creation->unreadable) == 0 ? NULL : creation->unreadable);
     bool made = catalog != NULL;
     for (size_t t = 0; made && t < json_array_size(creation->tables); t++) {
         made = json_array_append_new(json_object_get(catalog, "tables"),
@@ -276,13 +280,16 @@ static bool add_scope(struct rf_worker *worker, const struct creation *creation,
                       json_t *manifest)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    bool is_partial = options->tables.n + options->excluded.n != 0 || creation->n_unreadable != 0;
-    int  format = is_degraded  ? RF_BACKUP_FORMAT_DEGRADED
-                  : is_partial ? RF_BACKUP_FORMAT
-                               : worker->repository.format;
-    json_t *scope = json_pack("{sisIsbso*}", "format", format, "sequence",
+    size_t                          n_unreadable = json_array_size(creation->unreadable);
+    bool    is_partial = options->tables.n + options->excluded.n != 0 || n_unreadable != 0;
+    int     format = is_degraded  ? RF_BACKUP_FORMAT_DEGRADED
+                     : is_partial ? RF_BACKUP_FORMAT
+                                  : worker->repository.format;
+    json_t *scope = json_pack("{sisIsbso*so*}", "format", format, "sequence",
                               (json_int_t)rf_document_sequence(creation->checkpoint), "selected",
-                              options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL);
+                              options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL,
+                              "unreadable_tables",
+                              n_unreadable == 0 ? NULL : json_integer((json_int_t)n_unreadable));
     return json_object_update_new(manifest, scope) == 0 || RF_FAIL_NO_MEMORY(&worker->error);
 }
 
@@ -335,8 +342,7 @@ static void put_gauge(struct rf_buf *text, json_t *manifest, const char *name, c
 }
 
 /* Writes --metrics-file for the textfile collector of the Prometheus node exporter, which runs as another user. */
-static bool write_metrics(struct rf_worker *worker, json_t *manifest, uint64_t n_unreadable,
-                          const char *path)
+static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char *path)
 {
     struct rf_buf text = {0};
     uint64_t      started_ms = rf_member_u64(manifest, "started_ms");
@@ -355,7 +361,7 @@ static bool write_metrics(struct rf_worker *worker, json_t *manifest, uint64_t n
               rf_is_degraded(manifest));
     put_gauge(&text, manifest, "unreadable_tables",
               "Tables that the last backup lacks, because their plugins were missing or disabled.",
-              n_unreadable);
+              rf_count_unreadable(manifest));
     struct rf_durable_options options = {.mode = 0644, .is_lenient = true};
     int error = text.failed ? ENOMEM : rf_durable_replace(path, rf_buf_slice(&text), options);
     rf_buf_fini(&text);
@@ -384,7 +390,7 @@ static void report(const struct rf_pool *pool, json_t *document, bool finished)
                rf_cli_text(document, "name"), items, items == 1 ? "" : "s", tables,
                tables == 1 ? "" : "s", rf_output_size(bytes, rf_member_u64(document, "bytes")),
                rf_output_size(uploaded, rf_member_u64(document, "uploaded_bytes")));
-        rf_summary_print_degraded(document);
+        rf_summary_print_warnings(document);
     }
 }
 
@@ -422,20 +428,19 @@ static void suspend(struct rf_worker *worker, json_t *checkpoint)
                    : "");
 }
 
-static bool conclude(struct rf_worker *worker, const struct creation *creation, json_t *manifest)
+static bool conclude(struct rf_worker *worker, json_t *checkpoint, json_t *manifest)
 {
-    json_t                         *checkpoint = creation->checkpoint;
     const struct rf_backup_options *options = worker->pool->options;
     if (manifest != NULL && !rf_checkpoint_remove(worker, checkpoint)) {
         /* Not fatal: a later prune removes the leftover checkpoint. */
         rf_notice("%s", worker->error.text);
     }
     if (manifest != NULL && options->metrics_file != NULL &&
-        !write_metrics(worker, manifest, creation->n_unreadable, options->metrics_file)) {
+        !write_metrics(worker, manifest, options->metrics_file)) {
         return false;
     }
     report(worker->pool, manifest != NULL ? manifest : checkpoint, manifest != NULL);
-    return creation->n_unreadable == 0 ||
+    return rf_count_unreadable(manifest) == 0 ||
            RF_FAIL(
                &worker->error, RF_PLUGIN_OFF,
                "the backup %s has only the tables that could be read. Fix the plugins, and take another backup",
@@ -456,7 +461,8 @@ bool rf_backup_create(struct rf_worker *worker)
     if (!good && creation.checkpoint != NULL) {
         suspend(worker, creation.checkpoint);
     }
-    good = good && conclude(worker, &creation, manifest);
+    good = good && conclude(worker, creation.checkpoint, manifest);
+    json_decref(creation.unreadable);
     json_decref(manifest);
     json_decref(creation.first);
     json_decref(creation.inventory);

@@ -24,7 +24,7 @@ static json_t *describe(struct rf_worker *worker, json_t *manifest, json_t *prob
         json_array_append(names, json_object_get(json_array_get(tables, t), "name"));
     }
     json_object_set_new(summary, "table_names", names);
-    rf_summary_add_degraded(summary, catalog);
+    rf_summary_add_warnings(summary, catalog);
     json_decref(catalog);
     return summary;
 }
@@ -48,7 +48,7 @@ static void print_backup(json_t *backup)
            rf_cli_text(backup, "ended"), items,
            rf_output_size(size, rf_member_u64(backup, "bytes")),
            rf_output_size(uploaded, rf_member_u64(backup, "uploaded_bytes")), tables);
-    rf_summary_print_degraded(backup);
+    rf_summary_print_warnings(backup);
 }
 
 static void print(json_t *backups, json_t *unfinished)

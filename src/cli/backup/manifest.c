@@ -35,6 +35,11 @@ uint64_t rf_document_sequence(const json_t *document)
     return sequence != 0 ? sequence : rf_member_u64(document, "started_ms");
 }
 
+uint64_t rf_count_unreadable(const json_t *part)
+{
+    return rf_member_u64(part, "unreadable_tables");
+}
+
 bool rf_is_degraded(const json_t *part)
 {
     return json_is_true(json_object_get(part, "degraded"));
@@ -222,12 +227,17 @@ json_t *rf_manifest_summary(json_t *manifest)
         rf_spelling_write_instant((int64_t)rf_member_u64(manifest, "ended_ms"), time);
         json_object_set_new(summary, "ended", json_string(time));
         json_object_set_new(summary, "degraded", json_boolean(rf_is_degraded(manifest)));
+        json_object_set_new(summary, "unreadable_tables",
+                            json_integer((json_int_t)rf_count_unreadable(manifest)));
     }
     return summary;
 }
 
-void rf_summary_add_degraded(json_t *summary, const json_t *catalog)
+void rf_summary_add_warnings(json_t *summary, const json_t *catalog)
 {
+    if (json_object_get(catalog, "unreadable") != NULL) {
+        json_object_set(summary, "unreadable_table_names", json_object_get(catalog, "unreadable"));
+    }
     if (catalog == NULL || !rf_is_degraded(summary)) {
         return;
     }
@@ -241,15 +251,27 @@ void rf_summary_add_degraded(json_t *summary, const json_t *catalog)
     json_object_set_new(summary, "degraded_tables", names);
 }
 
-void rf_summary_print_degraded(json_t *summary)
+void rf_print_names(const char *before, const json_t *names, const char *after)
 {
-    const json_t *names = json_object_get(summary, "degraded_tables");
-    if (!rf_is_degraded(summary)) {
-        return;
-    }
-    printf("  %s is degraded: it may lack writes and deletes", rf_cli_text(summary, "name"));
     for (size_t i = 0; i < json_array_size(names); i++) {
-        printf("%s%s", i == 0 ? " in " : ", ", json_string_value(json_array_get(names, i)));
+        printf("%s%s", i == 0 ? before : ", ", json_string_value(json_array_get(names, i)));
     }
-    printf(", and is restored only with --name\n");
+    printf("%s", json_array_size(names) == 0 ? "" : after);
+}
+
+void rf_summary_print_warnings(json_t *summary)
+{
+    unsigned long long n_unreadable = rf_count_unreadable(summary);
+    if (rf_is_degraded(summary)) {
+        printf("  %s is degraded: it may lack writes and deletes", rf_cli_text(summary, "name"));
+        rf_print_names(" in ", json_object_get(summary, "degraded_tables"), "");
+        printf(", and is restored only with --name\n");
+    }
+    if (n_unreadable != 0) {
+        printf("  %s is incomplete: it lacks %llu %s missing or disabled",
+               rf_cli_text(summary, "name"), n_unreadable,
+               n_unreadable == 1 ? "table whose plugin was" : "tables whose plugins were");
+        rf_print_names(" (", json_object_get(summary, "unreadable_table_names"), ")");
+        printf("\n");
+    }
 }

@@ -32,11 +32,16 @@ uint64_t rf_document_sequence(const json_t *document);
 /* True if some keys were read from too few replicas.
  * @param part a manifest, its summary, a table of a catalog, or a slice of a checkpoint */
 bool rf_is_degraded(const json_t *part);
-/* Adds "degraded_tables" to the summary of a backup.
+/* Returns the number of tables that the backup lacks because their plugins were missing or disabled.
+ * @param part a manifest or its summary */
+uint64_t rf_count_unreadable(const json_t *part);
+/* Adds the names of the degraded and of the unreadable tables to the summary of a backup.
  * @param catalog NULL if the tables are not known */
-void rf_summary_add_degraded(json_t *summary, const json_t *catalog);
-/* Prints a warning line if the backup is degraded. */
-void rf_summary_print_degraded(json_t *summary);
+void rf_summary_add_warnings(json_t *summary, const json_t *catalog);
+/* Prints a JSON array of names, separated by commas. Prints nothing at all if it is empty. */
+void rf_print_names(const char *before, const json_t *names, const char *after);
+/* Prints a warning line if the backup is degraded, and one if it is incomplete. */
+void rf_summary_print_warnings(json_t *summary);
 /* True if the backup ended after `now_ms`, by more than normal clock skew. */
 bool rf_manifest_is_ahead(const json_t *manifest, uint64_t now_ms);
 /* True if the backup had ended by `at_ms`. A time in whole seconds covers that entire second, as `backup ls` prints it. */

@@ -115,14 +115,6 @@ static void await_fills(struct rf_worker *worker, const struct rf_restore_plan *
     json_object_set_new(report, "unfilled", names);
 }
 
-static void print_names(const char *before, const json_t *names, const char *after)
-{
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        printf("%s%s", i == 0 ? before : ", ", json_string_value(json_array_get(names, i)));
-    }
-    printf("%s", json_array_size(names) == 0 ? "" : after);
-}
-
 static void print(const struct rf_backup_options *options, json_t *report, bool complete)
 {
     json_t *tables = json_object_get(report, "tables");
@@ -141,14 +133,14 @@ static void print(const struct rf_backup_options *options, json_t *report, bool 
         printf("%llu of the items have expired since, and were left out\n",
                (unsigned long long)rf_member_u64(report, "expired"));
     }
-    print_names(
+    rf_print_names(
         "still to be filled: ", json_object_get(report, "unfilled"),
         "\n"
         "These nodes were down. They copy the tables automatically, and serve no reads of them until then.\n");
     json_t *roles = json_object_get(report, "inactive_roles");
     json_t *tokens = json_object_get(report, "inactive_tokens");
-    print_names("inactive roles: ", roles, "\n");
-    print_names("inactive tokens: ", tokens, "\n");
+    rf_print_names("inactive roles: ", roles, "\n");
+    rf_print_names("inactive tokens: ", tokens, "\n");
     if (json_array_size(roles) + json_array_size(tokens) != 0) {
         printf(
             "They give no access yet, because some may have been revoked after the backup. Activate some or all:\n" RF_ACTIVATE_COMMANDS);
@@ -221,10 +213,22 @@ static bool carry_out(struct rf_worker *worker, const struct rf_restore_plan *pl
     return good;
 }
 
+/* Fails if all tables were to be restored, but the backup lacks some that its creator wanted. */
+static bool check_complete(struct rf_worker *worker, const struct rf_restore_plan *plan)
+{
+    return !plan->whole || rf_count_unreadable(plan->manifest) == 0 ||
+           RF_FAIL(
+               &worker->error, RF_NOT_FOUND,
+               "the backup %s is incomplete, because a plugin was missing or disabled. Restore each "
+               "table that it lacks from an earlier backup, with --table",
+               rf_cli_text(plan->manifest, "name"));
+}
+
 bool rf_backup_restore(struct rf_worker *worker)
 {
     struct rf_restore_plan plan;
-    bool                   good = rf_restore_plan(worker, &plan) && carry_out(worker, &plan);
+    bool                   good =
+        rf_restore_plan(worker, &plan) && carry_out(worker, &plan) && check_complete(worker, &plan);
     rf_restore_plan_fini(&plan);
     return good;
 }

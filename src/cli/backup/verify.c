@@ -127,7 +127,7 @@ static bool verify_backups(struct rf_worker *worker, struct verification *verifi
             good = verify_tables(worker, verification, json_object_get(catalog, "tables"));
         }
         json_object_set_new(result, "intact", json_boolean(!verification->damaged));
-        rf_summary_add_degraded(result, catalog);
+        rf_summary_add_warnings(result, catalog);
         json_array_insert_new(results, 0, result);
         json_decref(catalog);
     }
@@ -144,7 +144,7 @@ static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
         json_t *result = json_array_get(results, i);
         printf("backup %s is %s\n", rf_cli_text(result, "name"),
                json_is_true(json_object_get(result, "intact")) ? "intact" : "CORRUPT");
-        rf_summary_print_degraded(result);
+        rf_summary_print_warnings(result);
     }
     for (size_t i = 0; i < json_array_size(problems); i++) {
         rf_notice("%s", json_string_value(json_array_get(problems, i)));

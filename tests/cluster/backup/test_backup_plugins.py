@@ -31,7 +31,15 @@ def test_a_disabled_plugin(tmp_path):
         assert "50 items in 1 table" in done.stdout and "the table broken cannot be read" in done.stderr
         assert 'ringfort_backup_unreadable_tables{cluster="dev"} 1' in metrics.read_text()
         assert "no table can be read" in refusal("create", "--to", repository, "--table", "broken", cluster=cluster)
+        incomplete = backup("ls", "--from", repository)["backups"][-1]
+        warning = f"{incomplete['name']} is incomplete: it lacks 1 table whose plugin was missing or disabled (broken)"
+        assert incomplete["unreadable_table_names"] == ["broken"]
+        assert warning in run("ls", "--from", repository).stdout and warning in run("verify", "--from", repository).stdout
+        with Cluster(1) as other:
+            done = run("restore", "--from", repository, cluster=other, code=1)
+            assert "table default is restored: 50 items" in done.stdout and "is incomplete" in done.stderr and "--table broken" in done.stderr
         run("create", "--to", repository, "--exclude", "broken", cluster=cluster)
+        assert run("ls", "--from", repository).stdout.count("is incomplete") == 1
         run("restore", "--from", repository, "--table", "default", "--as", "again", cluster=cluster)
         assert all(first.value(key, table="again", consistency="strong") == value for key, value in ITEMS.items())
         run("prune", "--from", repository, "--keep", "0")
