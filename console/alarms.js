@@ -7,7 +7,7 @@ const VERDICTS = {
 };
 
 // These follow from other problems, and are shown below their causes.
-const EFFECTS = ["reads_fail", "strong_reads_fail", "writes_fail", "requests_fail"];
+const EFFECTS = ["reads_fail", "strong_reads_fail", "writes_fail", "requests_fail", "requests_rejected"];
 
 // An alarm is [tone, what is wrong, what to do].
 function showVerdict(tone, verdict, facts, alarms) {

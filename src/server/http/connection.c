@@ -16,6 +16,7 @@
 #include "server/http/admit.h"
 #include "server/http/crowd.h"
 #include "server/http/events.h"
+#include "server/http/outcome.h"
 #include "server/http/relay.h"
 #include "server/http/patch_queue.h"
 #include "server/http/watch.h"
@@ -290,15 +291,11 @@ static struct rf_http_conn *accept_conn(struct rf_shard_host *host, int fd, SSL_
     return http;
 }
 
-/* The first connections above a limit get a 503; a flood of them is not worth a handshake. Returns whether this one is above. */
-static bool apply_limit(struct rf_http_conn *http, uint32_t before, uint32_t max)
+/* The first connections above a limit get a 503; a flood of them is not worth a handshake.
+ * @param before the number of other connections that count towards the limit */
+static bool is_flood(uint32_t before, uint32_t max)
 {
-    http->only_refused = http->only_refused || before >= max;
-    if (before >= max + max / 8 + 16) {
-        rf_outcomes_add(&http->host->clients->outcomes, RF_OVERLOADED);
-        rf_conn_close(http->conn, "too many connections");
-    }
-    return before >= max;
+    return before >= max + max / 8 + 16;
 }
 
 static void on_client(void *user, int fd)
@@ -310,11 +307,16 @@ static void on_client(void *user, int fd)
     if (http == NULL) {
         return;
     }
-    (void)apply_limit(http, atomic_fetch_add(&server->n_clients, 1), connection_limit(host));
+    uint32_t before = atomic_fetch_add(&server->n_clients, 1), max = connection_limit(host);
+    uint32_t of_address = 0;
     if (per_address != 0) {
-        uint32_t before = 0;
-        http->address = rf_address_take(rf_conn_remote(http->conn), server->run, &before);
-        http->address_full = apply_limit(http, before, per_address);
+        http->address = rf_address_take(rf_conn_remote(http->conn), server->run, &of_address);
+        http->address_full = of_address >= per_address;
+    }
+    http->only_refused = http->only_refused || http->address_full || before >= max;
+    if (is_flood(before, max) || is_flood(of_address, per_address)) {
+        rf_outcomes_add(&host->clients->outcomes, rf_outcome_of_overload(http));
+        rf_conn_close(http->conn, "too many connections");
     }
 }
 

@@ -38,6 +38,11 @@ static void count_forwarded_batch(struct rf_outcomes *outcomes, struct rf_slice 
     }
 }
 
+enum rf_rc rf_outcome_of_overload(const struct rf_http_conn *http)
+{
+    return http != NULL && http->address_full ? RF_LIMIT : RF_OVERLOADED;
+}
+
 void rf_outcome_count(const struct rf_exchange *exchange, uint16_t status, struct rf_slice body)
 {
     struct rf_outcomes *outcomes = &exchange->host->clients->outcomes;
@@ -48,7 +53,9 @@ void rf_outcome_count(const struct rf_exchange *exchange, uint16_t status, struc
         return;
     }
     if (status >= 400) {
-        rf_outcomes_add(outcomes, is_forwarded ? find_code(body) : exchange->problem);
+        enum rf_rc rc = is_forwarded ? find_code(body) : exchange->problem;
+        rf_outcomes_add(outcomes,
+                        rc == RF_OVERLOADED ? rf_outcome_of_overload(exchange->conn) : rc);
     } else if (is_forwarded && exchange->batch.elsewhere) {
         count_forwarded_batch(outcomes, body);
     } else if (!exchange->batch.is) {

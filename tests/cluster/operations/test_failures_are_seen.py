@@ -3,7 +3,9 @@ import collections
 import contextlib
 import dataclasses
 import itertools
+import os
 import re
+import signal
 import threading
 import time
 from collections.abc import Callable
@@ -113,6 +115,12 @@ def disable_plugin(cluster):
     disable_crashing_plugin(cluster, "t")
 
 
+def crash_plugin(node, key):
+    """Enabling the plugin first keeps the node from disabling it after three crashes."""
+    node.cluster.ask(node, "plugin", "enable", "conflict-crashes")
+    return put(node, f"!{key}")
+
+
 def remove_plugin(cluster):
     for node in cluster.nodes:
         take_plugins(node, "conflict-siblings")
@@ -179,6 +187,30 @@ def leave(cluster):
     cluster.ask(cluster.nodes[1], "cluster", "commit")
 
 
+def drain(cluster):
+    """The stopping node cannot reach all replicas, so it sends clients elsewhere."""
+    cluster.nodes[3].kill()
+    cluster.nodes[0].sees("n1", "n2", "n3")
+    os.kill(cluster.nodes[0].pid, signal.SIGTERM)
+
+
+def read_feed(node, _key=None):
+    return node.request("POST", "/api/v1/tables/t/changes", json={"cursor": node.cluster.cursor, "prefix": "quiet"})
+
+
+def overtake_consumer(cluster):
+    """Overwrites the change log during each listing of a consumer, until the consumer is told so."""
+    cluster.cursor = None
+
+    def is_rejected():
+        body = read_feed(cluster.nodes[0]).json()
+        cluster.cursor = body.get("cursor", cluster.cursor)
+        for _ in range(8 * body.get("in_listing", 0)):
+            write(cluster.nodes[0], "t", {"k": bytes(4 << 20)})
+        return body.get("code") == "RF-LOG-TOO-SHORT"
+    until(is_rejected, "the log is too short")
+
+
 @dataclasses.dataclass
 class Case:
     code: str                          # what clients get
@@ -189,7 +221,7 @@ class Case:
     settings: dict = dataclasses.field(default_factory=dict)
     send: Callable = put
     n_clients: int = 1
-    is_outage: bool = True             # critical; otherwise a warning
+    is_outage: bool = True             # critical; otherwise a rejection, which leaves the verdict to other problems
     is_member: bool = True             # other nodes get the first node's reports
     is_scraped: bool = True            # the first node knows the token of Prometheus
 
@@ -202,6 +234,7 @@ CASES = {
     "a broken disk": Case("RF-QUORUM-UNAVAILABLE", break_disk, "disk_failed", "RingfortNodeProblem", ALL_REPLICAS),
     "a full engine": Case("RF-DISK-RESERVE", fill_engine, "engine_full", "RingfortEngineFull", "storage: {plugin: storage-memory}"),
     "a disabled plugin": Case("RF-PLUGIN-OFF", disable_plugin, "table_unusable", "RingfortKeysUnavailable", "conflict: {plugin: conflict-crashes}"),
+    "a crashing plugin": Case("RF-PLUGIN-FAILED", table="conflict: {plugin: conflict-crashes}", send=crash_plugin),
     "a missing plugin": Case("RF-QUORUM-UNAVAILABLE", remove_plugin, "table_unusable", "RingfortKeysUnavailable", SIBLINGS, send=batch),
     "a forwarded batch": Case("RF-REPLICA-TIMEOUT", remove_first_plugin, "table_unusable", "RingfortKeysUnavailable", SIBLINGS + ALL_REPLICAS, SHORT_TIMEOUT,
                               send=batch),
@@ -221,15 +254,18 @@ CASES = {
     "no change log": Case("RF-CHANGE-LOG-OFF", settings=NO_CHANGE_LOG, is_outage=False, send=lambda node, key: node.request("GET", "/api/v1/tables/t/log")),
     "a client's clock": Case("RF-STAMP-AHEAD", is_outage=False, send=lambda node, key: node.request(
         "PUT", f"/api/v1/tables/t/items/{key}", data="v", headers={"Idempotency-Key": key, "Ringfort-Stamp": str(time.time_ns() // 1000 + 10**9)})),
+    "a short change log": Case("RF-LOG-TOO-SHORT", overtake_consumer, table="replication: {n: 1}", is_outage=False, send=read_feed,
+                               settings={"storage.change_log": "1B", "storage.wal_max": "16MiB"}),
+    "a stopping node": Case("RF-DRAINING", drain, "node_stopping", table="replication: {n: 4}", settings=SHORT_DEATH | {"limits.drain_delay": "10m"},
+                            is_outage=False, send=lambda node, key: node.put(key, "v", table="t", w=4)),
     "a node without a cluster": Case("RF-STARTING", start_alone, "not_ready", "RingfortScrapeFails", is_outage=False, is_member=False, is_scraped=False),
     "a node that has left": Case("RF-NODE-LEFT", leave, "not_ready", "RingfortNodeNotReady", is_outage=False, is_member=False),
 }
 # The other codes that count as errors. They pass the same counter, and tests/unit/server/test_failures.c checks how they are classified.
 NOT_PROVOKED = {
-    "last only for a moment": "DRAINING PLUGIN-FAILED",
-    "need a failing allocator, an unreadable change log or a bug": "NO-MEMORY IO-ERROR INTERNAL",
-    "makes a consumer start again": "LOG-TOO-SHORT",
-    "never answer a request for items": "CORRUPT TRUNCATED WRONG-VERSION LIMIT CONFIG-INVALID PLUGIN-REFUSED PEER-REFUSED CANNOT-SAY NOT-PERMITTED",
+    "need a failing allocator or a bug": "NO-MEMORY INTERNAL",
+    "has its own test, because clients get another code": "LIMIT",
+    "never answer a request for items": "IO-ERROR CORRUPT TRUNCATED WRONG-VERSION CONFIG-INVALID PLUGIN-REFUSED PEER-REFUSED CANNOT-SAY NOT-PERMITTED",
 }
 
 
@@ -267,7 +303,8 @@ def test_only_valid_requests_count(shared):
 def test_monitoring_agrees_with_clients(name, tmp_path):
     case = CASES[name]
     with Cluster(4, case.settings, start=False) as cluster, contextlib.ExitStack() as cleanup:
-        add_crashing_plugin(cluster)
+        if "conflict-crashes" in case.table:
+            add_crashing_plugin(cluster)
         cluster.start_all()
         first = cluster.nodes[0]
         observer = cluster.nodes[1] if case.is_member else first
@@ -284,8 +321,9 @@ def test_monitoring_agrees_with_clients(name, tmp_path):
                 verdict, problems = health(observer)
                 if not case.is_member:
                     return verdict == "unavailable" and case.cause in problems
-                failing = problems.get("requests_fail", {})
-                return ((verdict, failing.get("severity")) == (("unavailable", "critical") if case.is_outage else ("degraded", "warning")) and
+                failing = problems.get("requests_fail" if case.is_outage else "requests_rejected", {})
+                expected = ("unavailable", "critical") if case.is_outage else ("degraded" if case.cause else "healthy", "warning")
+                return ((verdict, failing.get("severity")) == expected and
                         failing["nodes"] == ["n1"] and case.code in failing["advice"] and problems.keys() >= {case.cause} - {""})
             until(is_in_health, lambda: f"health agrees with {clients.codes}: {health(observer)}")
             until(lambda: not case.is_member or all(failures_in_console(observer)), lambda: f"the console counts: {failures_in_console(observer)}")
@@ -293,6 +331,20 @@ def test_monitoring_agrees_with_clients(name, tmp_path):
             until(lambda: prometheus.firing().keys() >= wanted, lambda: f"{wanted} fire: {prometheus.firing()}")
             assert case.is_outage or not case.is_member or "critical" not in {labels["severity"] for labels in prometheus.firing().values()}
         assert (errors(first) - before)[case.code] == clients.codes[case.code], clients.codes
+
+
+@pytest.mark.slow
+def test_a_client_with_too_many_connections_is_no_outage():
+    """It needs no token for that, and the limit exists so that the other clients stay unaffected."""
+    with Cluster(2) as cluster:
+        first, observer = cluster.nodes
+        first.configure({"limits.max_connections_per_address": 1})
+        assert first.request("POST", "/admin/v1/config/reload").ok  # this connection stays open
+        with Clients(first, lambda node, key: node.get(key), 2) as clients:
+            until(lambda: clients.codes["RF-OVERLOADED"] and health(observer)[1], "health reports it")
+            assert "RF-LIMIT" in cluster.ask(observer, "health")
+            assert health(observer)[1].keys() == {"requests_rejected"}
+        assert +errors(first) == {"RF-LIMIT": clients.codes["RF-OVERLOADED"]}
 
 
 @pytest.mark.slow

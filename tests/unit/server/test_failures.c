@@ -73,6 +73,17 @@ static void rejections_hide_no_failure(void **state)
     assert_int_equal(RF_DATA_CORRUPT, second(&node, RF_DATA_CORRUPT, 100).code);
 }
 
+/* Neither kind is frequent or persistent by itself. */
+static void rejections_do_not_add_to_failures(void **state)
+{
+    struct node node = {0};
+    (void)state;
+    (void)second(&node, RF_REPLICA_TIMEOUT, 2);
+    (void)second(&node, RF_RATE_LIMITED, 1);
+    assert_int_equal(RF_OK, second(&node, RF_RATE_LIMITED, 0).code);
+    assert_int_equal(RF_OK, second(&node, RF_REPLICA_TIMEOUT, 2).code);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -80,6 +91,7 @@ int main(void)
         cmocka_unit_test(a_burst_is_a_warning_that_ends),
         cmocka_unit_test(only_persistent_and_frequent_failures_are_an_outage),
         cmocka_unit_test(rejections_hide_no_failure),
+        cmocka_unit_test(rejections_do_not_add_to_failures),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -739,33 +739,55 @@ static void put_restoring(struct rf_buf *body, const struct verdict *verdict)
     put_problem(body, &problem);
 }
 
-/* Reports the nodes whose clients get errors, with the error code of the first of those that are worst affected. */
+/* Adds the nodes whose clients get errors to the problem, and begins its advice with the most frequent error on the first of them.
+ * @param mask, wanted select the nodes by their alarm flags */
+static bool find_errors(struct problem *problem, const struct verdict *verdict, uint64_t mask,
+                        uint64_t wanted)
+{
+    for (uint32_t m = 0; m < verdict->n_members; m++) {
+        const char *name = verdict->view->ring->members[m].name;
+        uint64_t    code = (verdict->facts[m] >> RF_FACT_CODE_SHIFT) & UINT8_MAX;
+        if (code == RF_OK || (verdict->facts[m] & mask) != wanted) {
+            continue;
+        }
+        if (problem->nodes.n == 0 && code < RF_RC_COUNT) { /* a later release may have more codes */
+            rf_buf_printf(&problem->advice, "The most frequent error on %s is %s: %s. ", name,
+                          rf_rc_code((enum rf_rc)code), rf_rc_text((enum rf_rc)code));
+        }
+        add_name(&problem->nodes, name);
+    }
+    return problem->nodes.n != 0;
+}
+
+/* Reports the nodes whose requests fail, or only those that have an outage if there are any. */
 static void put_failures(struct rf_buf *body, const struct verdict *verdict)
 {
     struct problem problem = {.code = "requests_fail", .critical = has_outage(verdict)};
     uint64_t       worst = problem.critical ? RF_ALARM_REQUESTS_OUTAGE : RF_ALARM_REQUESTS_FAIL;
-    uint64_t       code = RF_OK;
-    for (uint32_t m = 0; m < verdict->n_members; m++) {
-        if ((verdict->facts[m] & worst) != 0) {
-            code =
-                problem.nodes.n == 0 ? (verdict->facts[m] >> RF_FACT_CODE_SHIFT) & UINT8_MAX : code;
-            add_name(&problem.nodes, verdict->view->ring->members[m].name);
-        }
-    }
-    if (problem.nodes.n == 0) {
+    if (!find_errors(&problem, verdict, worst, worst)) {
         return;
     }
     rf_buf_append_str(&problem.text, problem.critical ? "Requests to " : "Some requests to ");
     put_names(&problem.text, &problem.nodes);
     rf_buf_printf(&problem.text, " have failed in the last %u seconds", RF_FAILURES_WINDOW_S);
-    if (code != RF_OK && code < RF_RC_COUNT) { /* a later release may have more codes */
-        rf_buf_printf(&problem.advice, "The most frequent error on %s is %s: %s. ",
-                      problem.nodes.first[0], rf_rc_code((enum rf_rc)code),
-                      rf_rc_text((enum rf_rc)code));
-    }
     rf_buf_append_str(&problem.advice,
                       "Fix any other problem first. The responses have details, and so has the log "
-                      "(`request_failed`) for those with a 5xx status.");
+                      "(`request_failed`).");
+    put_problem(body, &problem);
+}
+
+/* Reports the nodes that reject requests, for example because of a rate limit. This is the only problem that a healthy cluster can have. */
+static void put_rejections(struct rf_buf *body, const struct verdict *verdict)
+{
+    struct problem problem = {.code = "requests_rejected"};
+    if (!find_errors(&problem, verdict, RF_ALARM_REQUESTS_FAIL, 0)) {
+        return;
+    }
+    rf_buf_append_str(&problem.text, "Some requests to ");
+    put_names(&problem.text, &problem.nodes);
+    rf_buf_printf(&problem.text, " were rejected in the last %u seconds", RF_FAILURES_WINDOW_S);
+    rf_buf_append_str(&problem.advice,
+                      "The responses name the cause. Rejections do not change the verdict.");
     put_problem(body, &problem);
 }
 
@@ -816,6 +838,7 @@ static void put_problems(struct rf_buf *body, const struct verdict *verdict,
         }
     }
     put_failures(body, verdict);
+    put_rejections(body, verdict);
     for (enum rf_limit l = 0; l < RF_LIMITS; l++) {
         put_limit(body, verdict, l);
     }

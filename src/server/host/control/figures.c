@@ -79,7 +79,7 @@ static uint64_t find_alarms(const struct rf_control_host     *host,
 static uint64_t find_failure_alarms(struct rf_meter *meter, const struct rf_outcomes *counters)
 {
     struct rf_failures_alarm alarm = rf_failures_tick(&meter->failures, counters);
-    return (alarm.code != RF_OK ? RF_ALARM_REQUESTS_FAIL : 0) |
+    return (rf_outcome_of(alarm.code) == RF_OUTCOME_FAILED ? RF_ALARM_REQUESTS_FAIL : 0) |
            (alarm.is_outage ? RF_ALARM_REQUESTS_OUTAGE : 0) |
            (uint64_t)alarm.code << RF_FACT_CODE_SHIFT;
 }

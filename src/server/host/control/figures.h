@@ -59,7 +59,7 @@ enum rf_figure {
 /* The upper 32 bits of RF_FIGURE_ALARMS hold facts that are not problems. */
 #define RF_FACT_AUDITS (UINT64_C(1) << 32)
 #define RF_FACT_DATA_MISSING (UINT64_C(1) << 33) /* host/shard/missing_data.h */
-#define RF_FACT_CODE_SHIFT 40   /* 8 bits: the enum rf_rc of RF_ALARM_REQUESTS_FAIL */
+#define RF_FACT_CODE_SHIFT 40   /* 8 bits: the code of failures.h; alone, it is a rejection */
 #define RF_FACT_LIMITS_SHIFT 48 /* a bit for each enum rf_limit that is nearly reached */
 static_assert(RF_RC_COUNT <= 256 && RF_FACT_LIMITS_SHIFT + RF_LIMITS < 64);
 

@@ -3,8 +3,9 @@
 enum rf_outcome rf_outcome_of(enum rf_rc rc)
 {
     static const enum rf_rc rejections[] = {
-        RF_RATE_LIMITED, RF_CHANGE_LOG_OFF, RF_LOG_TOO_SHORT, RF_TOO_MANY_SIBLINGS,
-        RF_STAMP_AHEAD,  RF_STARTING,       RF_DRAINING,      RF_NODE_LEFT};
+        RF_RATE_LIMITED,      RF_CHANGE_LOG_OFF, RF_LOG_TOO_SHORT,
+        RF_TOO_MANY_SIBLINGS, RF_STAMP_AHEAD,    RF_STARTING,
+        RF_DRAINING,          RF_NODE_LEFT,      RF_LIMIT};
     for (unsigned i = 0; i < sizeof(rejections) / sizeof(rejections[0]); i++) {
         if (rc == rejections[i]) {
             return RF_OUTCOME_REJECTED;

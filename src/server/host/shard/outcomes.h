@@ -8,7 +8,8 @@
 /* What a result code means to an operator, in order of severity. */
 enum rf_outcome {
     RF_OUTCOME_SERVED, /* success, or an error in the request itself */
-    /* A valid request was rejected because of a configured limit, or by a node that clients are expected to avoid. */
+    /* A valid request was rejected because of a configured limit, or by a node that clients are expected to avoid. Any client can cause this in a
+     * healthy cluster, so it does not change the verdict of `ringfort health`. */
     RF_OUTCOME_REJECTED,
     RF_OUTCOME_FAILED, /* the cluster could not serve a valid request */
 };
