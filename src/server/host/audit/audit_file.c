@@ -60,9 +60,9 @@ struct probe {
 };
 
 /* Returns 0 or an errno. */
-static int try_to_open(const struct rf_audit_config *config)
+static int try_to_open(const char *path, int64_t file_mode)
 {
-    int fd = open_file(config->file, config->file_mode);
+    int fd = open_file(path, file_mode);
     if (fd < 0) {
         return errno;
     }
@@ -80,7 +80,7 @@ static void drop_probe(struct probe *probe)
 static void *run_probe(void *argument)
 {
     struct probe *probe = argument;
-    atomic_store(&probe->error, try_to_open(&probe->config));
+    atomic_store(&probe->error, try_to_open(probe->config.file, probe->config.file_mode));
     drop_probe(probe);
     return NULL;
 }
@@ -119,7 +119,7 @@ static bool report_check(const struct rf_node_config *config, int error,
 bool rf_audit_file_check(const struct rf_node_config *config, struct rf_problems *problems)
 {
     return config->audit.file[0] == 0 ||
-           report_check(config, try_to_open(&config->audit), problems);
+           report_check(config, try_to_open(config->audit.file, config->audit.file_mode), problems);
 }
 
 bool rf_audit_file_check_change(const struct rf_audit_config *before,
