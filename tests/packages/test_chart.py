@@ -79,10 +79,10 @@ def test_the_chart_has_an_audit_log_on_request():
 def test_the_chart_rotates_the_audit_log_within_its_volume():
     def settings(*words):
         return yaml.safe_load(objects(*AUDIT, *words)["ConfigMap", "ringfort"]["data"]["ringfort.yaml"])["audit"]
-    assert (settings()["rotate_size"], settings()["keep_files"]) == (f"{1 << 20}KiB", 8)
+    assert (settings()["rotate_size"], settings()["keep_files"]) == (f"{1 << 20}KiB", 0), "no audit record is deleted by default"
     assert settings("--set", "audit.keepFiles=null") == settings()  # as after `helm upgrade --reuse-values`
     assert settings("--set", "audit.size=0.5G,audit.keepFiles=2")["rotate_size"] == f"{150_000_000 // 1024}KiB"
-    assert settings("--set", "audit.keepFiles=0") == {**settings(), "keep_files": 0}
+    assert settings("--set", "audit.keepFiles=8") == {**settings(), "keep_files": 8}
     assert settings("--set", "audit.read=true")["read"] == ["*"]
     for wrong in ("audit.size=10GB", "audit.keepFiles=all"):
         assert f"{wrong.partition('=')[0]} must be" in render(*VALUES, *AUDIT, "--set", wrong, code=1)

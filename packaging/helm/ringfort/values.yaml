@@ -42,9 +42,9 @@ audit:
   read: []
   write: []
   size: 10Gi
-  # The node rotates the file, and keeps this many old ones. They are sized so that all together fill at most 90% of the volume.
-  # With 0, it deletes none, and rejects audited requests once the volume is full.
-  keepFiles: 8
+  # The node rotates the file, and keeps this many old ones, which are sized to fill at most 90% of the volume.
+  # With 0, it deletes none: remove files once they are shipped, because a node rejects audited requests when the volume is full.
+  keepFiles: 0
 
 resources:
   requests: {cpu: "1", memory: 2Gi}

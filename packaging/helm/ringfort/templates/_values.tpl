@@ -14,7 +14,7 @@ back. For other values the original spelling is lost (1.10 has become 1.1, and n
 {{- define "ringfort.values" -}}
 {{- /* `helm upgrade --reuse-values` from an earlier chart has no `audit` section. */}}
 {{- $_ := set .Values "audit" (.Values.audit | default dict) }}
-{{- $_ := set .Values.audit "keepFiles" (include "ringfort.text" (list "audit.keepFiles" .Values.audit.keepFiles) | default "8") }}
+{{- $_ := set .Values.audit "keepFiles" (include "ringfort.text" (list "audit.keepFiles" .Values.audit.keepFiles) | default "0") }}
 {{- if not (regexMatch "^(0|[1-9][0-9]{0,4})$" .Values.audit.keepFiles) }}{{ fail "audit.keepFiles must be a number of files, such as 8" }}{{ end }}
 {{- range list "read" "write" }}
   {{- if kindIs "bool" (get $.Values.audit .) }}{{ $_ := set $.Values.audit . (ternary (list "*") list (get $.Values.audit .)) }}{{ end }}
