@@ -329,7 +329,7 @@ static const struct rf_route list[] = {
      rf_api_slow_requests, .id = "listSlowRequests", .shape = "SlowRequestList",
      .summary = "List the latest slow requests of all nodes",
      .text =
-         "The slow query log: the newest 100 requests for items, and syncs of the write-ahead log, that took at least "
+         "The slow query log: the newest 100 requests for items, syncs of the write-ahead log and stalls of a node that took at least "
          "`log.slow_request`. The node queries all other nodes, and lists those that did not respond in `unreachable`.",
      .query = "this_node",
      .answer =

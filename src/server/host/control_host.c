@@ -451,9 +451,26 @@ static uint64_t find_topology_alarms(const struct rf_control_host *host)
            (rf_region_needs_rebuild(host) ? RF_ALARM_REGION_DAMAGED : 0);
 }
 
+/* Adds an entry to the slow-request log if this tick is late. That shows a paused process, which cannot see how long requests have
+ * waited in its sockets. */
+static void check_for_stall(struct rf_control_host *host)
+{
+    struct rf_server *server = host->base.server;
+    struct rf_time    now = rf_clock_now();
+    uint64_t          limit_us = (uint64_t)rf_server_config(server)->log.slow_request_ms * 1000;
+    if (limit_us != 0 && host->watch_due_us != 0 && now.mono_us >= host->watch_due_us + limit_us) {
+        rf_slow_log_add(&server->slow_log,
+                        &(struct rf_slow_entry){.at_ms = now.wall_ms,
+                                                .operation = "stall",
+                                                .duration_us = now.mono_us - host->watch_due_us});
+    }
+    host->watch_due_us = now.mono_us + RF_WATCH_MS * UINT64_C(1000);
+}
+
 static void on_watch(uv_timer_t *timer)
 {
     struct rf_control_host *host = timer->data;
+    check_for_stall(host);
     if (!uv_is_active((uv_handle_t *)&host->rates_timer) && rf_rates_renew(host)) {
         uv_timer_start(&host->rates_timer, on_rates, RF_RATES_MS, RF_RATES_MS);
     }

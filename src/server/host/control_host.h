@@ -35,6 +35,7 @@ struct rf_control_host {
     uint32_t        views_under_way; /* to shard threads that have not run since */
     uv_signal_t     sigterm, sigint, sighup;
     uv_timer_t      stop_timer, watch_timer, reload_timer, rates_timer;
+    uint64_t        watch_due_us; /* when watch_timer should fire next; 0 before its first tick */
     bool            stopping;
     bool            accepting_over; /* the shards accept no clients any more */
     uint64_t drain_at_us; /* when the shards stop accepting: limits.drain_delay after the signal */

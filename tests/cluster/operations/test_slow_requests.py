@@ -142,6 +142,18 @@ def test_a_slow_disk(tmp_path):
 
 
 @pytest.mark.slow
+def test_a_paused_node_reports_that(four):
+    """No request is involved: a quorum hides the node, and it cannot see how long requests have waited in its sockets."""
+    node = four.nodes[1]
+    began_ms = time.time() * 1000
+    node.freeze()
+    time.sleep(2.5)
+    node.thaw()
+    until(lambda: [one for one in entries(four.nodes[0]) if (one["node"], one["operation"]) == (node.name, "stall") and one["at_ms"] > began_ms
+                   and one["duration_us"] >= 1_400_000], "the pause is listed")
+
+
+@pytest.mark.slow
 def test_timeouts_the_rate_limit_and_the_setting():
     with Cluster(3, {**PATIENT, **SHORT_TIMEOUT}) as cluster, concurrent.futures.ThreadPoolExecutor(60) as pool:
         n1, _, n3 = cluster.nodes

@@ -24,9 +24,9 @@ void rf_slow_log_add(struct rf_slow_log *log, const struct rf_slow_entry *entry)
         log->second = entry->at_ms / 1000;
         log->n_in_second = 0;
     }
-    /* A slow sync is the cause of many slow requests, so they must not crowd it out. A thread has only one sync at a time. */
-    bool     is_sync = entry->status == 0;
-    bool     fits = is_sync || log->n_in_second++ < ENTRIES_PER_S;
+    /* A slow sync or a stall is the cause of many slow requests, so they must not crowd it out. A thread has only one at a time. */
+    bool     is_cause = entry->status == 0;
+    bool     fits = is_cause || log->n_in_second++ < ENTRIES_PER_S;
     uint64_t left_out = log->left_out;
     log->left_out = fits ? 0 : left_out + 1;
     if (fits) {

@@ -14,13 +14,13 @@
 struct rf_slow_entry {
     uint64_t at_ms;
     const char *
-        operation; /* static: the operationId of the route, or "syncLog" for a sync of the write-ahead log */
+        operation; /* static: the operationId of the route, "syncLog" for a sync of the write-ahead log, or "stall" */
     char request
-        [40]; /* the trace id, or else the id that the node gave the request; empty for a sync */
+        [40]; /* the trace id, or else the id that the node gave the request; empty for a sync or a stall */
     char     table[RF_NAME_MAX + 1]; /* empty if no table was reached */
     char     replica[RF_NAME_MAX +
                      1]; /* the other node for which the request waited longest; empty if none */
-    uint16_t status;     /* of the HTTP response; 0 for a sync */
+    uint16_t status;     /* of the HTTP response; 0 for a sync or a stall */
     uint64_t duration_us;
     /* Parts of the duration: before the request was started, in this node's storage, and waiting for other nodes. */
     uint64_t queue_us, disk_us, replica_us;
