@@ -20,6 +20,16 @@ struct field {
     int  width, precision; /* precision < 0: none */
 };
 
+/* Like strnlen. A sanitizer intercepts that function, and its first call would write to the sanitizer's own memory, which a plugin call forbids. */
+RF_GUARDED static size_t length_of(const char *text, size_t max)
+{
+    size_t n = 0;
+    while (n < max && text[n] != 0) {
+        n++;
+    }
+    return n;
+}
+
 RF_GUARDED static void put(struct output *to, const char *text, size_t size)
 {
     for (size_t i = 0; i < size && to->size < to->max; i++) {
@@ -121,7 +131,7 @@ RF_GUARDED static bool convert(struct output *to, char letter, const struct fiel
         const char *text = va_arg(*args, const char *);
         size_t      most = field->precision < 0 ? to->max : (size_t)field->precision;
         text = text == NULL ? "(null)" : text;
-        put_padded(to, field, text, strnlen(text, most < to->max ? most : to->max));
+        put_padded(to, field, text, length_of(text, most < to->max ? most : to->max));
         return true;
     }
     if (letter == 'd' || letter == 'i') {
@@ -156,7 +166,8 @@ RF_GUARDED size_t rf_printf_guarded(char *ret_text, size_t size, const char *for
         struct field field = {.precision = -1};
         const char  *letter = take_field(at + 1, args, &field);
         if (!convert(&to, *letter, &field, args)) {
-            put(&to, at, strlen(at)); /* the types of the remaining arguments are unknown */
+            put(&to, at,
+                length_of(at, to.max)); /* the types of the remaining arguments are unknown */
             break;
         }
         at = letter;
