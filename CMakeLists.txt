@@ -73,7 +73,8 @@ target_compile_options(rf_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion
     -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef -Wformat=2 -Wswitch-enum
     -fno-omit-frame-pointer -fstack-protector-strong
     $<$<AND:$<CONFIG:Release>,$<NOT:$<BOOL:${RF_IS_FORTIFIED}>>>:-D_FORTIFY_SOURCE=2>)
-target_link_options(rf_flags INTERFACE -Wl,-z,relro,-z,now)
+# The stack unwinder is linked statically, so that the programs do not depend on the runtime of a compiler that is newer than the system's.
+target_link_options(rf_flags INTERFACE -Wl,-z,relro,-z,now -static-libgcc)
 # gcc copies and clears structs of some hundred bytes, such as events, with `rep` instructions, which start slowly. The C library
 # chooses the best instructions for the processor.
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
