@@ -11,15 +11,6 @@
 #include "config/anchors.h"
 #include "config/tree.h"
 
-static char *copy_text(const char *text, size_t n)
-{
-    char *copy = rf_mem_alloc(n + 1);
-    if (copy != NULL) {
-        memcpy(copy, text, n);
-    }
-    return copy;
-}
-
 /* ---- Building the tree -------------------------------------------------------------------- */
 
 struct builder {
@@ -153,7 +144,7 @@ static void open_node(struct builder *builder, yaml_mark_t mark, enum rf_tree_ki
     if (node != NULL) {
         node->kind = kind;
         builder->stack_anchors[builder->depth] =
-            anchor == NULL ? NULL : copy_text(anchor, strlen(anchor));
+            anchor == NULL ? NULL : rf_mem_strndup(anchor, strlen(anchor));
         builder->stop = anchor != NULL && builder->stack_anchors[builder->depth] == NULL;
         builder->stack[builder->depth++] = node;
     }
@@ -233,7 +224,7 @@ static void add_scalar(struct builder *builder, const yaml_event_t *event)
             "no value is given; write one, or remove the entry (text that reads null needs quotes)");
         builder->refused = true;
     }
-    char           *copy = copy_text(text, event->data.scalar.length);
+    char           *copy = rf_mem_strndup(text, event->data.scalar.length);
     struct rf_tree *node = copy == NULL ? NULL : next_node(builder, event->start_mark);
     if (node == NULL) {
         rf_mem_free(copy);
@@ -262,7 +253,7 @@ static void on_scalar(struct builder *builder, const yaml_event_t *event)
                    "a key cannot have an anchor; put it after the colon of the map's own key");
         }
         const struct rf_tree *before = NULL;
-        builder->key = copy_text(text, n);
+        builder->key = rf_mem_strndup(text, n);
         builder->key_line = line_of(builder, event->start_mark);
         builder->key_column = (uint32_t)event->start_mark.column + 1;
         builder->stop = builder->key == NULL;
@@ -374,8 +365,8 @@ static struct rf_result parse_value(const char *path, struct rf_slice source, ui
                                     struct rf_document *ret_document, struct rf_problems *problems)
 {
     uint32_t before = problems->count;
-    *ret_document =
-        (struct rf_document){.path = copy_text(path, strlen(path)), .lines_before = lines_before};
+    *ret_document = (struct rf_document){.path = rf_mem_strndup(path, strlen(path)),
+                                         .lines_before = lines_before};
     rf_buf_append_slice(&ret_document->source, source);
     if (ret_document->path == NULL || ret_document->source.failed) {
         rf_problem(problems, "out of memory");

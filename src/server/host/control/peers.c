@@ -15,9 +15,8 @@ static const char *keep_address(struct rf_control_host *host, const char *addres
     }
     char *copy = rf_buf_reserve(&host->addresses, sizeof(copy)) == NULL
                      ? NULL
-                     : rf_mem_alloc(strlen(address) + 1);
+                     : rf_mem_strndup(address, strlen(address));
     if (copy != NULL) {
-        memcpy(copy, address, strlen(address) + 1);
         rf_buf_append(&host->addresses, (const void *)&copy, sizeof(copy));
     }
     return copy;
