@@ -10,7 +10,7 @@
 #include "server/api/admin/engines.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/regions.h"
-#include "server/api/admin/verdict.h"
+#include "server/api/admin/verdict_report.h"
 #include "server/api/item_request.h"
 #include "server/api/query.h"
 #include "server/api/table_lookup.h"

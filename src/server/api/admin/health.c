@@ -7,7 +7,7 @@
 #include "io/resolver.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/availability.h"
-#include "server/api/admin/verdict.h"
+#include "server/api/admin/verdict_report.h"
 #include "server/api/query.h"
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"

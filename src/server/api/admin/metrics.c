@@ -12,7 +12,7 @@
 #include "server/api/admin/engines.h"
 #include "server/api/admin/latency_metrics.h"
 #include "server/api/admin/plugins.h"
-#include "server/api/admin/verdict.h"
+#include "server/api/admin/verdict_report.h"
 #include "server/host/shard/stats.h"
 #include "storage/wal/change_log.h"
 

@@ -4,7 +4,7 @@
 
 #include "server/api/admin/admin.h"
 #include "server/api/admin/availability.h"
-#include "server/api/admin/verdict.h"
+#include "server/api/admin/verdict_report.h"
 #include "server/http/relay.h"
 
 #define OPEN_MAX 48u /* nodes queried concurrently */
