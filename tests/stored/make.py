@@ -67,6 +67,7 @@ class Maker:
         self.has_completions = self.has_feed and release != "8fd73e1c"  # and placement-copysets
         self.files |= COPYSET_FILES if self.has_completions else {}
         self.has_pieces = self.has_completions and release != "c3cc3f2f"
+        self.has_rotation = self.has_pieces and release != "0.5.0-pieces"
         self.completed = []
         self.session = requests.Session()
         self.session.trust_env = False
@@ -247,6 +248,8 @@ class Maker:
     def make(self):
         self.start()
         expected = {"token": None if self.early else self.define()}
+        if self.has_rotation:
+            expected = {"previous_token": expected["token"], "token": self.cli("token", "rotate", "kept", "--grace", "90d").strip()}
         for i in range(500):  # files of more than 32 blocks
             self.put("default", f"bulk-{i}", f"{i} " + "x" * 400)
         if self.sectioned:

@@ -45,9 +45,9 @@ class Kept(Cluster):
         for config in (node.dir / "ringfort.yaml" for node in self.nodes):
             config.write_text(change(config.read_text()))
 
-    def turn_clocks_back(self):
-        """Sets the nodes' clocks to just after the time at which the data was made."""
-        offset_ms = self.expected["made_at_ms"] + 10000 - int(time.time() * 1000)
+    def turn_clocks_back(self, days_later=0):
+        """Sets the nodes' clocks to just after the time at which the data was made, or some days later."""
+        offset_ms = self.expected["made_at_ms"] + days_later * 86_400_000 + 10000 - int(time.time() * 1000)
         self.edit(lambda text: text + f"clock: {{test_offset: {offset_ms}ms}}\n")
 
     def verify(self, path):
@@ -193,6 +193,21 @@ def test_completions(archive, shape):
             assert not again.ok or again.text == first["body"]
         assert_items(cluster.nodes[0], {table: {key: item for key, item in items.items() if key.startswith("completed")}
                                         for table, items in cluster.expected["items"].items()})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("days_later", "previous_status"), [(89, 200), (91, 401)])
+def test_rotated_token(days_later, previous_status):
+    """The previous secret works for its grace period of 90 days, and the new one also after that."""
+    with Kept("0.5.0-tokens") as cluster:
+        def statuses(secret):
+            headers = {"Authorization": f"Bearer {cluster.expected[secret]}"}
+            return {answered(lambda node=node: node.request("GET", "/api/v1/item", params={"key": "large"}, headers=headers)).status_code
+                    for node in cluster.nodes}
+        cluster.turn_clocks_back(days_later)
+        for start in (cluster.start_all, cluster.restart):
+            start()
+            assert (statuses("token"), statuses("previous_token")) == ({200}, {previous_status})
 
 
 @pytest.mark.slow
