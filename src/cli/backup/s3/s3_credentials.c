@@ -29,9 +29,9 @@ static bool is_temporary(const struct rf_s3_profile *profile)
 /* Runs credential_process. Like the web identity source below, it returns the credentials as JSON, or NULL. Error messages never show the output. */
 static json_t *run_process(const char *command, struct rf_err *error)
 {
-    char  text[TEXT_MAX];
-    FILE *output =
-        popen(command, "re"); /* NOLINT(bugprone-command-processor): the user's own profile has the command */
+    char text[TEXT_MAX];
+    /* NOLINTNEXTLINE(bugprone-command-processor): the user's own profile has the command */
+    FILE *output = popen(command, "re");
     if (output == NULL) {
         rf_err_set(error, RF_IO_ERROR, "credential_process does not start: %s", strerror(errno));
         return NULL;
