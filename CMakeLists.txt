@@ -73,8 +73,12 @@ target_compile_options(rf_flags INTERFACE -Wall -Wextra -Wshadow -Wconversion
     -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef -Wformat=2 -Wswitch-enum
     -fno-omit-frame-pointer -fstack-protector-strong
     $<$<AND:$<CONFIG:Release>,$<NOT:$<BOOL:${RF_IS_FORTIFIED}>>>:-D_FORTIFY_SOURCE=2>)
-# The stack unwinder is linked statically, so that the programs do not depend on the runtime of a compiler that is newer than the system's.
-target_link_options(rf_flags INTERFACE -Wl,-z,relro,-z,now -static-libgcc)
+target_link_options(rf_flags INTERFACE -Wl,-z,relro,-z,now)
+# A compiler from outside the system has its own libgcc_s, which no package provides, so its stack unwinder is linked statically. The
+# system's unwinder stays shared, because it imports _dl_find_object of glibc 2.35.
+if(NOT CMAKE_C_IMPLICIT_LINK_DIRECTORIES MATCHES "(^|;)/usr/lib(64)?/gcc")
+    target_link_options(rf_flags INTERFACE -static-libgcc)
+endif()
 # gcc copies and clears structs of some hundred bytes, such as events, with `rep` instructions, which start slowly. The C library
 # chooses the best instructions for the processor.
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
