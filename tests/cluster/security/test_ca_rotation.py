@@ -135,7 +135,8 @@ def test_the_documented_rotation_under_load(tmp_path):
             operator.follow("start", fleet)
             shutil.copy(operator.site / "ca.crt", fleet.dir)  # for the test's own requests
             load.deploy()
-            until(lambda: "is revoked" in ask("during", old).text, "n4 has the CRLs")
+            # The shard threads get the CRLs one after the other, and the log line follows the last.
+            until(lambda: "is revoked" in ask("during", old).text and "event=reloaded" in n4.log(), "n4 has the CRLs")
             assert "is revoked" in ask("before", old).text and ask("idle", old).ok
             operator.run("status", "--ca", old / "ca.crt")  # the profile's token also serves with an older copy of ca.crt
 
