@@ -141,6 +141,8 @@ static struct rf_result begin_generation(struct rf_db *db, struct rf_err *error)
     if (db->home.identity.log_secret == 0) {
         db->home.identity.log_secret = config->secret | 1; /* 0 means none */
     }
+    rf_change_log_begin_run(config->fs, config->dir, db->home.identity.log_secret,
+                            db->home.identity.generation);
     db->home.identity.generation++;
     uint64_t         free_bytes = 0;
     uint64_t         total = 0;

@@ -70,59 +70,101 @@ static uint64_t run_of(const struct rf_change_log *log)
     return rf_wal_run_of(log->config.first_segment);
 }
 
+static void state_path(const char *data_dir, char ret_path[PATH_SIZE])
+{
+    snprintf(ret_path, PATH_SIZE, "%.4096s/changes/" STATE, data_dir);
+}
+
 void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir)
 {
     char dir[PATH_SIZE];
     char path[PATH_SIZE];
     dir_path(data_dir, dir);
-    snprintf(path, sizeof(path), "%.4200s/" STATE, dir);
+    state_path(data_dir, path);
     (void)fs.ops->unlink(fs.context, path).rc;
     (void)fs.ops->sync_dir(fs.context, dir).rc;
 }
 
-/* Writes the state file. On failure it deletes the file, so that the next start knows no earlier server process, and no consumer misses a loss that could
- * not be recorded. */
-static void save_state(const struct rf_change_log *log)
+/* Writes the state file. `rest` has the ids of the runs, and the lost segments. */
+static bool write_state(struct rf_fs fs, const char *data_dir, uint64_t secret, uint64_t run,
+                        struct rf_slice rest)
 {
-    struct rf_fs  fs = log->config.fs;
+    char          dir[PATH_SIZE];
     struct rf_buf bytes = {0};
+    dir_path(data_dir, dir);
     rf_put_u8(&bytes, STATE_FORMAT);
-    rf_put_u64(&bytes, run_of(log));
-    for (uint32_t i = 0; i < RUNS_MAX; i++) {
-        rf_put_u64(&bytes, log->run_ids[i]);
+    rf_put_u64(&bytes, run);
+    rf_buf_append_slice(&bytes, rest);
+    rf_put_u64(&bytes, rf_hash64(rf_buf_slice(&bytes), secret));
+    bool is_written =
+        !bytes.failed && rf_ok(rf_whole_file_write(fs, dir, STATE, rf_buf_slice(&bytes)));
+    rf_buf_fini(&bytes);
+    return is_written;
+}
+
+/* Reads the state file into `bytes`. Returns false if it is missing or corrupt, and otherwise a reader that starts at its run. */
+static bool read_state(struct rf_fs fs, const char *data_dir, uint64_t secret, struct rf_buf *bytes,
+                       struct rf_reader *ret_reader)
+{
+    char path[PATH_SIZE];
+    state_path(data_dir, path);
+    if (!rf_ok(rf_whole_file_read(fs, path, bytes)) || bytes->size <= 8) {
+        return false;
     }
-    for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
-        rf_put_u64(&bytes, log->lost[i]);
-    }
-    rf_put_u64(&bytes, rf_hash64(rf_buf_slice(&bytes), log->config.secret));
-    if (bytes.failed || !rf_ok(rf_whole_file_write(fs, log->dir, STATE, rf_buf_slice(&bytes)))) {
-        rf_change_log_forget_runs(fs, log->config.data_dir);
+    *ret_reader = rf_reader(rf_slice(bytes->data, bytes->size - 8));
+    return rf_hash64(ret_reader->rest, secret) == rf_load_le(bytes->data + bytes->size - 8, 8) &&
+           rf_get_u8(ret_reader) == STATE_FORMAT;
+}
+
+void rf_change_log_begin_run(struct rf_fs fs, const char *data_dir, uint64_t secret, uint64_t run)
+{
+    struct rf_buf    bytes = {0};
+    struct rf_reader reader;
+    if (read_state(fs, data_dir, secret, &bytes, &reader) && rf_get_u64(&reader) + 1 == run) {
+        /* If this fails, rf_change_log_open still accepts the state of the previous run. */
+        (void)write_state(fs, data_dir, secret, run, reader.rest);
     }
     rf_buf_fini(&bytes);
 }
 
-/* Reads the state file. Its ids of earlier server processes are used only if the previous process wrote it. A process in between, for example of an
+/* Saves the state. On failure it deletes the file, so that the next start knows no earlier server process, and no consumer misses a loss that could
+ * not be recorded. */
+static void save_state(const struct rf_change_log *log)
+{
+    const struct rf_change_log_config *config = &log->config;
+    struct rf_buf                      rest = {0};
+    for (uint32_t i = 0; i < RUNS_MAX; i++) {
+        rf_put_u64(&rest, log->run_ids[i]);
+    }
+    for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
+        rf_put_u64(&rest, log->lost[i]);
+    }
+    if (rest.failed || !write_state(config->fs, config->data_dir, config->secret, run_of(log),
+                                    rf_buf_slice(&rest))) {
+        rf_change_log_forget_runs(config->fs, config->data_dir);
+    }
+    rf_buf_fini(&rest);
+}
+
+/* Loads the state. Its ids of earlier server processes are used only if it is from this run or the previous one. A process in between, for example of an
  * earlier release, may have deleted segments without recording that. */
 static void load_state(struct rf_change_log *log)
 {
-    struct rf_buf bytes = {0};
-    char          path[PATH_SIZE];
-    snprintf(path, sizeof(path), "%.4200s/" STATE, log->dir);
-    if (rf_ok(rf_whole_file_read(log->config.fs, path, &bytes)) && bytes.size > 8) {
-        struct rf_reader reader = rf_reader(rf_slice(bytes.data, bytes.size - 8));
-        bool             is_whole = rf_hash64(reader.rest, log->config.secret) ==
-                                        rf_load_le(bytes.data + bytes.size - 8, 8) &&
-                                    rf_get_u8(&reader) == STATE_FORMAT;
-        bool             follows = is_whole && rf_get_u64(&reader) + 1 == run_of(log);
+    const struct rf_change_log_config *config = &log->config;
+    struct rf_buf                      bytes = {0};
+    struct rf_reader                   reader;
+    if (read_state(config->fs, config->data_dir, config->secret, &bytes, &reader)) {
+        uint64_t run = rf_get_u64(&reader);
+        bool     follows = run == run_of(log) || run + 1 == run_of(log);
         for (uint32_t i = 1; i <= RUNS_MAX; i++) {
             uint64_t id = rf_get_u64(&reader);
             if (follows && i < RUNS_MAX) {
                 log->run_ids[i] = id;
             }
         }
-        for (uint32_t i = 0; is_whole && i < RF_LOGS_MAX; i++) {
+        for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
             uint64_t lost = rf_get_u64(&reader);
-            log->lost[i] = lost < log->config.first_segment ? lost : 0;
+            log->lost[i] = lost < config->first_segment ? lost : 0;
         }
     }
     rf_buf_fini(&bytes);
@@ -280,6 +322,7 @@ void rf_change_log_remove(struct rf_fs fs, const char *data_dir)
 {
     char dir[PATH_SIZE];
     dir_path(data_dir, dir);
+    rf_change_log_forget_runs(fs, data_dir); /* durably, unlike the removal of the rest */
     (void)rf_remove_dir_tree(fs, dir).rc; /* if this fails, the next start retries */
 }
 

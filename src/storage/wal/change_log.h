@@ -26,6 +26,10 @@ void                  rf_change_log_close(struct rf_change_log *log);
 /* Deletes the change log that an earlier server process has left. */
 void rf_change_log_remove(struct rf_fs fs, const char *data_dir);
 
+/* Extends the history to the run that is starting, so that positions stay valid if this process ends before rf_change_log_open, for example during a
+ * long recovery. Call it before the number of the run is used up. Does nothing if there is no change log. */
+void rf_change_log_begin_run(struct rf_fs fs, const char *data_dir, uint64_t secret, uint64_t run);
+
 /* Invalidates all earlier positions, so that their readers get a gap. Call it when the segments in DATA/wal are lost, before rf_change_log_open. */
 void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir);
 

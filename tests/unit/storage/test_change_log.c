@@ -169,6 +169,17 @@ static void open_node(struct fixture *fixture, uint64_t seed, uint64_t max_bytes
     assert_true(read_page(fixture, UINT64_MAX));
 }
 
+/* A start that ends before it opens the change log, or even before it has recovered. */
+static void interrupt_recovery(struct fixture *fixture)
+{
+    struct rf_err error;
+    fixture->base.db = NULL;
+    fixture->log = NULL;
+    rf_disk_stop_after(fixture->disk, 1 + rf_rng_below(&fixture->rng, 60));
+    (void)rf_db_open(&fixture->base.config, &fixture->base.db, &error).rc;
+    cut_power(fixture);
+}
+
 static struct totals run_seeds(uint64_t max_bytes, bool cuts_starts)
 {
     struct totals totals = {0};
@@ -180,6 +191,7 @@ static struct totals run_seeds(uint64_t max_bytes, bool cuts_starts)
             write_until_the_disk_stops(&fixture);
             cut_power(&fixture);
             if (cuts_starts) {
+                interrupt_recovery(&fixture);
                 open_db(&fixture.base);
                 rf_disk_stop_after(fixture.disk, 1 + rf_rng_below(&fixture.rng, 80));
                 open_log(&fixture);
@@ -213,11 +225,11 @@ static void dropped_segments_are_a_gap(void **state)
     assert_true(run_seeds(SMALL_BYTES, false).gaps > SEEDS / 2);
 }
 
-/* A start that ends before it has recorded its run makes earlier positions unknown. That costs a listing, and loses nothing. */
+/* An interrupted start keeps the readers' positions valid. */
 static void power_cuts_during_a_start(void **state)
 {
     (void)state;
-    (void)run_seeds(UINT64_MAX, true);
+    assert_int_equal(0, run_seeds(UINT64_MAX, true).gaps);
     (void)run_seeds(SMALL_BYTES, true);
 }
 
