@@ -263,7 +263,6 @@ struct rf_event {
 
 #define RF_LACKING_MAX 3u
 
-/* How a client request ended. */
 /* What a coordinator has waited for. The time before each response is charged to the replica that sent it, and the time before a timeout to
  * a replica that did not respond. */
 struct rf_waits {
@@ -293,6 +292,7 @@ static inline void rf_waits_charge(struct rf_waits *sum, bool is_own, uint64_t n
                         : &(struct rf_waits){.replica_us = us, .replica = node, .longest_us = us});
 }
 
+/* How a client request ended. */
 struct rf_reply {
     uint64_t   client;
     enum rf_rc rc;              /* RF_OK, RF_ITEM_NOT_FOUND, RF_QUORUM_UNAVAILABLE, … */

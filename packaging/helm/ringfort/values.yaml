@@ -34,7 +34,7 @@ storage:
   # Default: that of the Kubernetes cluster.
   className: ""
 
-# Each pod gets a second volume, with the file /var/log/ringfort/audit.log (docs/access.md). Ship it from there, because old files are deleted.
+# Each pod gets a second volume, with the file /var/log/ringfort/audit.log (docs/access.md). Ship it from there.
 # In an installed chart, a change of `enabled` takes further steps (docs/install.md).
 audit:
   enabled: false

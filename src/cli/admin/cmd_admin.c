@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/admin/health.h"
 #include "cli/admin/regions.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
+#include "config/spelling.h"
 
 static struct {
     const char *table, *key_file;
@@ -25,11 +25,9 @@ static const struct rf_cli_option option_table[] = {
 
 static void print_scrub(json_t *scrub)
 {
-    char      when[32];
-    struct tm parts;
-    time_t    ended = (time_t)(rf_cli_integer(scrub, "ended_ms") / 1000);
-    if (ended != 0 && gmtime_r(&ended, &parts) != NULL) {
-        strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
+    char when[32];
+    if (rf_cli_integer(scrub, "ended_ms") != 0) {
+        rf_spelling_write_instant(rf_cli_integer(scrub, "ended_ms"), when);
         printf("scrub: last ended %s\n\n", when);
     }
 }

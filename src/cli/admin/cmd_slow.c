@@ -1,9 +1,9 @@
 /* `ringfort slow`: prints the latest entries of the slow-request logs of all nodes. */
-#include <time.h>
 
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/term/output.h"
+#include "config/spelling.h"
 
 static struct {
     long limit;
@@ -23,12 +23,8 @@ static const char *text_or_dash(json_t *entry, const char *name)
 
 static void print_entry(json_t *entry)
 {
-    char      when[32] = "?", status[24] = "-";
-    time_t    seconds = (time_t)(rf_cli_integer(entry, "at_ms") / 1000);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts) != NULL) {
-        strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
-    }
+    char when[32], status[24] = "-";
+    rf_spelling_write_instant(rf_cli_integer(entry, "at_ms"), when);
     if (rf_cli_integer(entry, "status") != 0) {
         snprintf(status, sizeof(status), "%lld", rf_cli_integer(entry, "status"));
     }

@@ -2,13 +2,13 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/hash.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
 #include "cli/term/output.h"
 #include "cli/term/progress.h"
+#include "config/spelling.h"
 #include "http/json.h"
 
 #define PATH "/admin/v1/snapshots"
@@ -169,12 +169,8 @@ static void print_list(json_t *root)
     printf("%-40s %-16s %-9s %10s %14s  %s\n", "SNAPSHOT", "TABLE", "STATE", "ROWS", "BYTES",
            "TAKEN");
     json_array_foreach (json_object_get(root, "snapshots"), i, item) {
-        char      when[32] = "?";
-        time_t    taken = (time_t)(rf_cli_integer(item, "taken_at_ms") / 1000);
-        struct tm parts;
-        if (gmtime_r(&taken, &parts) != NULL) {
-            strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts);
-        }
+        char when[32];
+        rf_spelling_write_instant(rf_cli_integer(item, "taken_at_ms"), when);
         printf("%-40s %-16s %-9s %10lld %14lld  %s%s\n", rf_cli_text(item, "id"),
                rf_cli_text(item, "table"), rf_cli_text(item, "state"), rf_cli_integer(item, "rows"),
                rf_cli_integer(item, "bytes"), when,

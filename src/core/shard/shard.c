@@ -289,7 +289,6 @@ static bool is_busy_with_change(const struct rf_slot *slot, const struct rf_repl
     return false;
 }
 
-/* A replica has answered a request of ours, which may have ended. */
 /* Notes how long a replica took to respond, also if the client already has its response. */
 static void time_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                         const struct rf_answer *answer)
@@ -307,6 +306,7 @@ static void time_answer(struct rf_shard *shard, struct rf_slot *slot, struct rf_
     }
 }
 
+/* A replica has answered a request of ours, which may have ended. */
 static void route_answer(struct rf_shard *shard, uint64_t id, uint64_t node,
                          struct rf_answer *answer)
 {
