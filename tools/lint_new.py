@@ -18,6 +18,7 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint/exempt.txt"
 RUFF = "build/ruff/bin/ruff"
 TIDY = ["clang-tidy-22", "--quiet", "-p", "build/quick", "--extra-arg=-w"]  # the builds report the compiler's warnings
+TIDY += ["--extra-arg=-D__builtin_c23_va_start=__builtin_va_start"]  # the analyzer knows only the older builtin
 TIDY += ["--checks=-clang-analyzer-*"] if os.environ.get("RF_ANALYZER") == "off" else []
 INCLUDE_PATH = [pathlib.Path(folder) for folder in ("src", "include", "tests/unit", "tests/fuzz")]
 ESLINT = ["build/eslint/node_modules/.bin/eslint", "--config", "tools/lint/eslint.config.js"]

@@ -2,6 +2,7 @@
 #include <iconv.h>
 #include <stdio.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 #include <yaml.h>
 
@@ -458,7 +459,8 @@ static FILE *open_source(const char *path, bool streams, char why[RF_FILE_WHY])
     if (!streams || !(standard || strncmp(path, "/dev/fd/", 8) == 0)) {
         return rf_file_open(path, RF_FILE_PUBLIC, why);
     }
-    FILE *file = standard ? fdopen(dup(STDIN_FILENO), "r") : fopen(path, "re");
+    int   fd = standard ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
     snprintf(why, RF_FILE_WHY, "%s", strerror(errno));
     return file;
 }
@@ -472,10 +474,9 @@ static bool read_file(const char *path, bool streams, struct rf_buf *source,
         rf_problem_in(problems, path, "cannot open the file: %s", why);
         return false;
     }
-    size_t got = 1;
-    while (got != 0 && source->size <= RF_TREE_SIZE_MAX && rf_buf_reserve(source, 4096) != NULL) {
-        got = fread(source->data + source->size, 1, 4096, file);
-        source->size += got;
+    while (!feof(file) && !ferror(file) && source->size <= RF_TREE_SIZE_MAX &&
+           rf_buf_reserve(source, 4096) != NULL) {
+        source->size += fread(source->data + source->size, 1, 4096, file);
     }
     bool failed = ferror(file) != 0 || source->failed;
     fclose(file);

@@ -26,7 +26,7 @@ static bool give_to_owner(int fd, struct rf_durable_options options)
 {
     struct stat model;
     return options.owner_of == NULL || geteuid() != 0 || stat(options.owner_of, &model) != 0 ||
-           fchown(fd, model.st_uid, model.st_gid) == 0 || options.is_lenient;
+           (fd >= 0 && fchown(fd, model.st_uid, model.st_gid) == 0) || options.is_lenient;
 }
 
 static int fill(int fd, struct rf_slice bytes, struct rf_durable_options options)

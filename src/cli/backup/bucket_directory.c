@@ -112,6 +112,7 @@ static bool walk(const struct listing *listing, const char *folder, int depth, s
         if (entry->d_name[0] == '.' || size >= (int)RF_OBJECT_NAME) {
             continue; /* this entry is not part of a repository */
         }
+        /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail */
         if (fstatat(dirfd(dir), entry->d_name, &file, 0) != 0) {
             good = errno == ENOENT || RF_FAIL(error, RF_IO_ERROR, "cannot list %s%s: %s", path,
                                               entry->d_name, strerror(errno));

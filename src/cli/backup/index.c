@@ -1,5 +1,6 @@
 #include "cli/backup/index.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "format/codec.h"
 
@@ -137,6 +138,7 @@ bool rf_index_load_whole(struct rf_repository *repository, const struct rf_ref *
             return rf_object_fault(repository, missing, "is missing, or has a wrong size", error);
         }
     }
+    rf_assert(ret_index->n != 0);
     return ret_index->units[ret_index->n - 1].last == UINT64_MAX ||
            rf_object_fault(repository, ref, "is the index of an unfinished backup", error);
 }

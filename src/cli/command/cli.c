@@ -86,6 +86,7 @@ bool rf_cli_confirm(const struct rf_cli *cli, const char *format, ...)
     if (fgets(answer, sizeof(answer), stdin) == NULL) {
         fputs("\n", stderr);
     }
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): strcspn stops at the NUL */
     answer[strcspn(answer, " \r\n")] = 0;
     bool agreed = strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
     if (!agreed) {

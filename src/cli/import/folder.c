@@ -86,7 +86,7 @@ static bool read_manifest(const char *manifest, struct rf_buf *paths)
     bool   good = file != NULL;
     while (good && getline(&line, &room, file) > 0) {
         json_t *entry = json_loads(line, 0, NULL);
-        good = line[strspn(line, " \r\n")] == 0 || add_named(manifest, entry, paths);
+        good = strspn(line, " \r\n") == strlen(line) || add_named(manifest, entry, paths);
         json_decref(entry);
     }
     if (file == NULL || ferror(file) != 0) {

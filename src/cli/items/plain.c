@@ -184,7 +184,7 @@ static bool make_readable(struct rf_slice item, struct rf_buf *to)
 size_t rf_plain_print(struct rf_slice item, bool readable)
 {
     struct rf_buf made = {0};
-    if (readable && make_readable(item, &made)) {
+    if (readable && make_readable(item, &made) && made.data != NULL) {
         item = rf_buf_slice(&made);
     }
     fwrite(item.data, 1, item.size, stdout);

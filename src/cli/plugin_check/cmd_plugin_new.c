@@ -146,11 +146,11 @@ static bool read_text(const char *path, struct rf_buf *to)
 {
     FILE *file = fopen(path, "re");
     char  part[4096];
-    for (size_t n = 1; file != NULL && n != 0;) {
-        n = fread(part, 1, sizeof(part), file);
-        rf_buf_append(to, part, n);
+    while (file != NULL && !feof(file) && !ferror(file)) {
+        rf_buf_append(to, part, fread(part, 1, sizeof(part), file));
     }
-    if (file == NULL || fclose(file) != 0 || to->failed) {
+    bool is_whole = file != NULL && feof(file);
+    if (file == NULL || fclose(file) != 0 || !is_whole || to->failed) {
         rf_notice("cannot read %s: %s", path, strerror(errno));
         return false;
     }

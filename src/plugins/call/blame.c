@@ -51,7 +51,8 @@ static time_t now_s(void)
 /* Reads the first `size` bytes of a file. Returns false if it is shorter or unreadable. */
 static bool read_file(const char *name, void *to, size_t size)
 {
-    int  fd = open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    int fd = open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): a few bytes of a local file */
     bool is_whole = fd >= 0 && read(fd, to, size) == (ssize_t)size;
     if (fd >= 0) {
         close(fd);

@@ -33,6 +33,7 @@ RF_GUARDED static size_t length_of(const char *text, size_t max)
 RF_GUARDED static void put(struct output *to, const char *text, size_t size)
 {
     for (size_t i = 0; i < size && to->size < to->max; i++) {
+        /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): callers pass the length of the text */
         to->text[to->size++] = text[i];
     }
 }

@@ -188,6 +188,7 @@ void rf_placements_remove_unused(const struct rf_catalog *catalog)
                    is_copy_of(slot->next, entry->d_name);
         }
         if (!used) {
+            /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): dirfd cannot fail */
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
         }
     }

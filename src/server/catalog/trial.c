@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "config/fixed.h"
 #include "config/storage_config.h"
 #include "plugins/call/quarantine.h"
@@ -76,6 +77,7 @@ static enum rf_rc find_kind(struct rf_plugin_trial *trial, const char *name, uin
         return refuse(trial, RF_NO_MEMORY, "out of memory");
     }
     bool valid = rf_ok(
+        /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): 0 means any kind */
         rf_plugin_inspect(catalog->config->plugins.dir, (enum rf_kind)0, name, notes, trial->why));
     if (valid) {
         *ret_kind = notes->note.kind;
@@ -100,6 +102,7 @@ static enum rf_rc load_file(struct rf_plugin_trial *trial, const char *name)
     if (!rf_ok(rf_tables_may_load(name, trial->why))) {
         return RF_CONFLICT;
     }
+    rf_assert(kind != 0);
     rf_versions_sweep(trial->catalog);
     return rf_ok(rf_registry_load(trial->catalog->registry, (enum rf_kind)kind, name, NULL,
                                   &trial->plugin, trial->why))

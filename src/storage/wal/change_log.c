@@ -323,7 +323,7 @@ void rf_change_log_remove(struct rf_fs fs, const char *data_dir)
     char dir[PATH_SIZE];
     dir_path(data_dir, dir);
     rf_change_log_forget_runs(fs, data_dir); /* durably, unlike the removal of the rest */
-    (void)rf_remove_dir_tree(fs, dir).rc; /* if this fails, the next start retries */
+    (void)rf_remove_dir_tree(fs, dir).rc;    /* if this fails, the next start retries */
 }
 
 void rf_change_log_keep(struct rf_change_log *log, const char *name, bool is_damaged)

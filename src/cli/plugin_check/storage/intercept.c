@@ -195,7 +195,7 @@ static void sync_mapping(char *line, uint64_t from, uint64_t to)
         return;
     }
     uint64_t offset = strtoull(at + 5, NULL, 16);
-    path[strcspn(path, "\n")] = 0;
+    *strchrnul(path, '\n') = 0;
     int fd = open(path, O_PATH | O_CLOEXEC);
     if (fd < 0) {
         rf_synced_keep_all(); /* the file was unlinked or renamed, so treat all files as synced */
@@ -563,6 +563,7 @@ void rf_intercept_strike(enum rf_mishap mishap)
 {
     rf_intercept_plan(mishap, 0, 0);
     /* The handler of this call ends the process, on the thread that is not filtered. The call returns only if no filter is installed. */
+    /* NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): the descriptor is never used */
     (void)fsync(-1);
     die("after that", "");
 }

@@ -122,7 +122,8 @@ static bool keep_bytes(struct inode *file, off_t from, off_t to)
 
 static void list_names(const struct inode *dir, struct rf_buf *names)
 {
-    DIR *listing = fdopendir(openat(dir->live, ".", O_RDONLY | O_CLOEXEC));
+    int  fd = openat(dir->live, ".", O_RDONLY | O_CLOEXEC);
+    DIR *listing = fd < 0 ? NULL : fdopendir(fd);
     need(listing != NULL);
     rf_buf_clear(names);
     for (const struct dirent *entry = NULL; (entry = readdir(listing)) != NULL;) {
@@ -223,6 +224,9 @@ static void restore_dir(int parent, const char *path, const struct inode *dir, s
     }
     need(mkdirat(parent, path, 0700) == 0);
     int fd = openat(parent, path, O_PATH | O_CLOEXEC);
+    if (fd < 0) {
+        rf_trial_give_up(current, "copy the files of the engine");
+    }
     for (size_t i = 0; (name = name_at(all_names ? &listed : dir, i)) != NULL; i++) {
         char target[PATH_MAX] = "";
         if (S_ISREG(name->inode->mode)) {

@@ -167,10 +167,12 @@ static void prepare_child(struct rf_trial *trial, pid_t parent)
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     }
     if (trial->damaged) {
-        (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+        int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
+        rf_trial_need(trial, nowhere >= 0 && dup2(nowhere, STDERR_FILENO) >= 0, "open /dev/null");
     }
     (void)dup2(STDERR_FILENO, STDOUT_FILENO); /* keep the engine's own output out of the report */
     (void)setvbuf(stdout, NULL, _IONBF, 0);
+    /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): above all levels */
     rf_log_set_level((enum rf_log_level)(RF_LOG_ERROR + 1));
     reset_signals(trial);
     trial->found->watch_error = rf_intercept_start(trial);

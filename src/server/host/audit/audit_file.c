@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "io/detached.h"
@@ -209,6 +210,7 @@ static int follow_path(struct rf_audit_file *file, const struct rf_audit_config 
 /* Writes a part of the bytes. A socket gets one line at a time, because the ordinary log may share it and must not end up inside a line. */
 static ssize_t write_some(const struct rf_audit_file *file, const uint8_t *bytes, size_t size)
 {
+    rf_assert(file->fd >= 0);
     if (!file->is_socket) {
         return write(file->fd, bytes, size);
     }

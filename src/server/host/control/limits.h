@@ -28,9 +28,9 @@ enum rf_limit {
 
 struct rf_limit_info {
     const char *name; /* for the label of a metric */
-    uint32_t    max;
     const char *unit; /* follows the number `max` in a sentence */
     const char *advice;
+    uint32_t    max;
     bool        is_per_node;
 };
 
