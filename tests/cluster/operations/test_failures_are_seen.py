@@ -43,6 +43,33 @@ BROKEN_DISK = """#include <errno.h>
 #include <unistd.h>
 int fdatasync(int fd) { return access(getenv("RINGFORT_GATE"), F_OK) == 0 ? (errno = EIO, -1) : syscall(SYS_fdatasync, fd); }
 """
+# Only allocations of about one value's size fail, so that the node can still serve its metrics and talk to its peers.
+UNALLOCATABLE = 300_000
+NO_MEMORY = f"""#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+#define FAILS(name, parameters, arguments) void *name parameters {{ \\
+    static void *(*_Atomic real) parameters; \\
+    if (size >= {UNALLOCATABLE} && size < {UNALLOCATABLE} + 1000 && access(getenv("RINGFORT_GATE"), F_OK) == 0) return errno = ENOMEM, NULL; \\
+    if (real == NULL) real = (void *(*) parameters)dlsym(RTLD_NEXT, #name); \\
+    return real arguments; }}
+FAILS(realloc, (void *old, size_t size), (old, size))
+FAILS(malloc, (size_t size), (size)) /* an optimized build calls this for realloc(NULL, size) */
+"""
+UNREADABLE_DISK = """#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/uio.h>
+#include <unistd.h>
+#define FAILS(name, parameters, arguments) ssize_t name parameters { \\
+    if (access(getenv("RINGFORT_GATE"), F_OK) == 0) return errno = EIO, -1; \\
+    return ((ssize_t (*) parameters)dlsym(RTLD_NEXT, #name)) arguments; }
+FAILS(pread, (int fd, void *to, size_t size, off_t at), (fd, to, size, at))
+FAILS(preadv2, (int fd, const struct iovec *parts, int n, off_t at, int flags), (fd, parts, n, at, flags))
+"""
 
 
 def put(node, key):
@@ -89,20 +116,31 @@ def hang_disk(cluster):
     restart_with_slow_disk(cluster.nodes[3], cluster.dir).write_text("600000")
 
 
-def restart_with_disks(cluster, source):
+def restart_with_library(cluster, node, source):
     gate = cluster.dir / "gate"
     with preloaded(cluster.dir, source, RINGFORT_GATE=gate):
-        cluster.nodes[3].stop()
-        cluster.nodes[3].start()
+        node.stop()
+        node.start()
     gate.touch()
 
 
 def fill_disk(cluster):
-    restart_with_disks(cluster, FULL_DISK)
+    restart_with_library(cluster, cluster.nodes[3], FULL_DISK)
 
 
 def break_disk(cluster):
-    restart_with_disks(cluster, BROKEN_DISK)
+    restart_with_library(cluster, cluster.nodes[3], BROKEN_DISK)
+
+
+def fail_allocations(cluster):
+    restart_with_library(cluster, cluster.nodes[0], NO_MEMORY)
+
+
+def fail_reads(cluster):
+    """The first node cannot read its SSTables or its change log."""
+    write(cluster.nodes[0], "t", {f"k{i}": b"v" for i in range(200)})
+    assert cluster.nodes[0].request("POST", "/admin/v1/flush").ok
+    restart_with_library(cluster, cluster.nodes[0], UNREADABLE_DISK)
 
 
 def fill_engine(cluster):
@@ -232,6 +270,9 @@ CASES = {
     "a replica whose disk hangs": Case("RF-CIRCUIT-OPEN", hang_disk, table=ALL_REPLICAS, settings=SHORT_TIMEOUT, n_clients=32),
     "a full disk": Case("RF-DISK-RESERVE", fill_disk, "disk_full", "RingfortDiskFull", ALL_REPLICAS),
     "a broken disk": Case("RF-QUORUM-UNAVAILABLE", break_disk, "disk_failed", "RingfortNodeProblem", ALL_REPLICAS),
+    "unreadable files": Case("RF-DATA-CORRUPT", fail_reads, table="replication: {n: 1}", send=get),
+    "an unreadable change log": Case("RF-OVERLOADED", fail_reads, send=lambda node, key: node.request("GET", "/api/v1/tables/t/log")),
+    "a failing allocator": Case("RF-NO-MEMORY", fail_allocations, send=lambda node, key: node.put(key, bytes(UNALLOCATABLE), table="t")),
     "a full engine": Case("RF-DISK-RESERVE", fill_engine, "engine_full", "RingfortEngineFull", "storage: {plugin: storage-memory}"),
     "a disabled plugin": Case("RF-PLUGIN-OFF", disable_plugin, "table_unusable", "RingfortKeysUnavailable", "conflict: {plugin: conflict-crashes}"),
     "a crashing plugin": Case("RF-PLUGIN-FAILED", table="conflict: {plugin: conflict-crashes}", send=crash_plugin),
@@ -263,9 +304,10 @@ CASES = {
 }
 # The other codes that count as errors. They pass the same counter, and tests/unit/server/test_failures.c checks how they are classified.
 NOT_PROVOKED = {
-    "need a failing allocator or a bug": "NO-MEMORY INTERNAL",
+    "is only counted for a forwarded response with a code that this release does not know": "INTERNAL",
+    "reaches clients as another code, as in the cases of the broken disk, unreadable files and an unreadable change log": "IO-ERROR",
     "has its own test, because clients get another code": "LIMIT",
-    "never answer a request for items": "IO-ERROR CORRUPT TRUNCATED WRONG-VERSION CONFIG-INVALID PLUGIN-REFUSED PEER-REFUSED CANNOT-SAY NOT-PERMITTED",
+    "never answer a request for items": "CORRUPT TRUNCATED WRONG-VERSION CONFIG-INVALID PLUGIN-REFUSED PEER-REFUSED CANNOT-SAY NOT-PERMITTED",
 }
 
 
@@ -331,6 +373,20 @@ def test_monitoring_agrees_with_clients(name, tmp_path):
             until(lambda: prometheus.firing().keys() >= wanted, lambda: f"{wanted} fire: {prometheus.firing()}")
             assert case.is_outage or not case.is_member or "critical" not in {labels["severity"] for labels in prometheus.firing().values()}
         assert (errors(first) - before)[case.code] == clients.codes[case.code], clients.codes
+
+
+@pytest.mark.slow
+def test_forwarded_client_errors_are_no_failures():
+    """A node reads the code of a forwarded response from its body, and counts RF-INTERNAL if it finds none. The response to HEAD has no body."""
+    with Cluster() as cluster:
+        first = cluster.nodes[0]
+        make_table(cluster, "t", SIBLINGS)
+        remove_first_plugin(cluster)
+        cluster.settle()
+        path = "/api/v1/tables/t/items/none"
+        responses = [first.request(method, path) for method in ("GET", "HEAD")]
+        assert [(one.status_code, "Ringfort-Coordinator" in one.headers) for one in responses] == [(404, True)] * 2
+        assert +errors(first) == {} and first.metric("ringfort_client_requests_total") == 2
 
 
 @pytest.mark.slow
