@@ -106,7 +106,11 @@ class Runner:
         log = LOGS / (re.sub(r"[^\w.-]", "_", step.name)[:200] + ".log")
         environment = dict(ENVIRONMENT)
         if step.builds:
-            environment["RINGFORT_BIN"] = os.path.abspath(f"build/{step.builds[0].split()[0]}/bin")
+            preset = step.builds[0].split()[0]
+            environment["RINGFORT_BIN"] = os.path.abspath(f"build/{preset}/bin")
+            # A sanitizer's library binds its own functions lazily. If a plugin is the first to call one, the dynamic linker writes to memory
+            # that a protection key makes read-only. The other builds run as they do in production.
+            environment |= {"LD_BIND_NOW": "1"} if preset in ("dev", "tsan") else {}
         if self.is_strict:
             environment["PYTEST_ADDOPTS"] = os.environ.get("PYTEST_ADDOPTS", "") + " --no-skips"
         print(f"== running {step.name} ({log})", flush=True)
