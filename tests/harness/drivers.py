@@ -58,10 +58,13 @@ class Printer:
 
 
 class Driver(Printer):
-    def __init__(self, name, cluster, variables=None, **more):
+    """`wrapper` is a command that starts the driver, such as `prlimit`. The other keyword arguments are options of the client."""
+
+    def __init__(self, name, cluster, variables=None, wrapper=(), **more):
         command = [go_driver()] if name == "go" else ["node", ROOT / "tests/clients/driver.mjs"] if name == "js" else \
             [sys.executable, ROOT / "tests/clients/driver.py"]
-        super().__init__([*command, json.dumps(options(cluster, **more))], {**os.environ, **(variables or {}), "PYTHONPATH": str(ROOT / "clients/python")})
+        super().__init__([*wrapper, *command, json.dumps(options(cluster, **more))],
+                         {**os.environ, **(variables or {}), "PYTHONPATH": str(ROOT / "clients/python")})
         self.name, self.n_taken = name, 0
 
     def begin(self, call=None, **arguments):

@@ -33,11 +33,11 @@ def make_ca(folder, name="foreign CA"):
     return folder
 
 
-def make_cert(ca, uri, out, days=2):
+def make_cert(ca, uri, out, days=2, hosts="DNS:localhost,IP:127.0.0.1"):
     """Creates a certificate with the SAN URI and its key, signed by the CA in that folder. Returns both paths."""
     crt, key = out.with_suffix(".crt"), out.with_suffix(".key")
     names = out.with_suffix(".ext")
-    names.write_text(f"subjectAltName=URI:{uri},DNS:localhost,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n")
+    names.write_text(f"subjectAltName=URI:{uri},{hosts}\nextendedKeyUsage=serverAuth,clientAuth\n")
     run("openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=test",
         "-keyout", key, "-out", out.with_suffix(".csr"))
     # `openssl x509` of version 3.0 takes no dates, and that of 3.5 no negative days.

@@ -8,6 +8,7 @@ import ssl
 import threading
 import urllib.parse
 
+from harness.cluster import free_ports
 from harness.edge import make_cert
 
 LOCK = threading.Lock()  # of the certificate's files
@@ -25,8 +26,8 @@ def problem(status, code, headers=None, **members):
 
 
 def is_probe(target):
-    """Does a client only look whether the node is well?"""
-    return "ringfort-probe" in target or target.startswith("/health/")
+    """True if a client only checks the node's health. Clients of 0.4.0 do that by reading a key that ends in ringfort-probe."""
+    return "ringfort-probe" in target or target.startswith(("/api/v1/probe", "/health/"))
 
 
 def refusing_keys(rule):
@@ -45,6 +46,7 @@ class Request:
     target: str
     headers: dict
     body: bytes
+    connection: int = 0  # the number of the client's connection to the proxy
 
     @property
     def route(self):
@@ -75,9 +77,20 @@ class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
+    def setup(self):
+        super().setup()
+        with self.server.counting:
+            self.server.n_opened += 1
+            self.number = self.server.n_opened
+        self.server.open.add(self.number)
+
+    def finish(self):
+        self.server.open.discard(self.number)
+        super().finish()
+
     def do_GET(self):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        request = Request(self.server, self.command, self.path, {name.lower(): value for name, value in self.headers.items()}, body)
+        request = Request(self.server, self.command, self.path, {name.lower(): value for name, value in self.headers.items()}, body, self.number)
         noted, rule = (self.server.probes, self.server.probe_rule) if is_probe(self.path) else (self.server.requests, self.server.rule)
         noted.append(request)
         answer = rule(request)
@@ -94,18 +107,21 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Proxy(http.server.ThreadingHTTPServer):
     """`rule(request)` returns an Answer, or None to end the connection without one. Probes have `probe_rule`, and are noted apart from
-    the other `requests`. With `nodes`, it stands in front of only those."""
+    the other `requests`. With `nodes`, it stands in front of only those. With `name`, its URL and its certificate have only that DNS name.
+    `n_opened` counts the connections of clients, and `open` has the numbers of those that are still open."""
     daemon_threads, request_queue_size = True, 256
 
-    def __init__(self, cluster, nodes=None):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, cluster, nodes=None, address=("127.0.0.1", 0), name=None):
+        super().__init__(address, Handler)
+        self.n_opened, self.open, self.counting = 0, set(), threading.Lock()
         self.cluster, self.requests, self.rule = cluster, [], Request.forward
         self.nodes, self.probes, self.probe_rule = nodes, [], Request.forward
-        self.url = f"https://127.0.0.1:{self.server_port}"
+        self.url = f"https://{name or address[0]}:{self.server_port}"
         self.trust = ssl.create_default_context(cafile=cluster.dir / "ca.crt")
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         with LOCK:
-            context.load_cert_chain(*make_cert(cluster.dir, "ringfort://dev/role/site", cluster.dir / f"proxy-{self.server_port}"))
+            context.load_cert_chain(*make_cert(cluster.dir, "ringfort://dev/role/site", cluster.dir / f"proxy-{self.server_port}",
+                                               **({"hosts": f"DNS:{name}"} if name else {})))
         self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
         threading.Thread(target=self.serve_forever, args=(0.05,)).start()
 
@@ -118,11 +134,13 @@ class Proxy(http.server.ThreadingHTTPServer):
 
 
 class Doors(contextlib.ExitStack):
-    """A proxy in front of each node. A client chooses its node, so a fault strikes at the proxy that a request comes to."""
+    """A proxy in front of each node. A client chooses its node, so a fault strikes at the proxy that a request comes to.
+    With `name`, they share a port on different loopback addresses, and so one URL."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, name=None):
         super().__init__()
-        self.proxies = [self.enter_context(Proxy(cluster, [node])) for node in cluster.nodes]
+        port = free_ports(1) if name else 0
+        self.proxies = [self.enter_context(Proxy(cluster, [node], (f"127.0.0.{11 + node.number if name else 1}", port), name)) for node in cluster.nodes]
         self.urls = [proxy.url for proxy in self.proxies]
         self.hung, self.held, self.over, self.choosing = None, [], threading.Event(), threading.Lock()
         self.callback(self.over.set)

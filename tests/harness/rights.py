@@ -1,5 +1,6 @@
 """Roles, and clients with credentials of their own."""
 import requests
+from harness.cluster import until
 
 ALL = ["read", "write", "delete"]
 
@@ -24,6 +25,24 @@ class Client:
 def set_role(node, name, tables=("default",), allow=ALL, **members):
     answer = node.request("PUT", f"/admin/v1/roles/{name}", json={"tables": tables, "allow": allow, **members})
     assert answer.status_code == 200 and answer.json()["state"] == "done", answer.text
+
+
+def new_token(cluster, name, role, **members):
+    """Creates a token, and returns its text once every node accepts it."""
+    answer = cluster.nodes[0].request("POST", "/admin/v1/tokens", json={"id": name, "role": role, **members})
+    assert answer.status_code == 201, answer.text
+    token = answer.json()["token"]
+    until(lambda: 401 not in statuses_of(cluster, token), f"all nodes know the token {name}")
+    return token
+
+
+def revoke_token(cluster, name, token):
+    assert cluster.nodes[0].request("DELETE", f"/admin/v1/tokens/{name}").ok
+    until(lambda: statuses_of(cluster, token) == {401}, f"all nodes reject the token {name}")
+
+
+def statuses_of(cluster, token):
+    return {node.request("GET", "/api/v1/ring", headers={"Authorization": f"Bearer {token}"}).status_code for node in cluster.nodes}
 
 
 def make_token(cluster, node, name, role, **members):

@@ -1,4 +1,4 @@
-"""All clients play the table of scenarios in harness/scenarios.py."""
+"""All clients play the table of scenarios in harness/scenarios.py. Hedging is disabled, since the table lists every attempt, and a slow machine would add some."""
 import pytest
 from harness.drivers import CLIENTS, Driver
 from harness.scenarios import SCENARIOS, TRIES, play, scenario_site
@@ -20,5 +20,5 @@ def test_scenario(site, name, scenario):
             driver("get", key=key)
 
     with Driver(name, site.cluster, urls=[site.url], table=scenario.table, tries=TRIES, timeout=scenario.timeout,
-                idempotency_keys=scenario.has_keys) as driver:
+                idempotency_keys=scenario.has_keys, hedging=False) as driver:
         play(site, scenario, driver.ask, prepare)
