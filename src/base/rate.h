@@ -53,8 +53,8 @@ static inline void rf_rate_owe(struct rf_rate *rate, uint64_t n, uint64_t now_ns
                                                     memory_order_relaxed, memory_order_relaxed));
 }
 
-/* Returns whether a request may come now; else *ret_wait_ns is the time until one may. Two threads may let in one too many. */
-static inline bool rf_rate_take(struct rf_rate *rate, uint64_t now_ns, uint64_t *ret_wait_ns)
+/* Returns whether a request may come now; else *ret_wait_ns is the time until one may. The caller counts an admitted one with rf_rate_owe. */
+static inline bool rf_rate_allows(struct rf_rate *rate, uint64_t now_ns, uint64_t *ret_wait_ns)
 {
     uint64_t due_ns = atomic_load_explicit(&rate->due_ns, memory_order_relaxed);
     if (atomic_load_explicit(&rate->interval_ns, memory_order_relaxed) == 0) {
@@ -65,8 +65,17 @@ static inline bool rf_rate_take(struct rf_rate *rate, uint64_t now_ns, uint64_t 
         *ret_wait_ns = due_ns - now_ns - RF_RATE_BURST_NS;
         return false;
     }
-    rf_rate_owe(rate, 1, now_ns);
     return true;
+}
+
+/* rf_rate_allows, which also counts the request. Two threads may let in one too many. */
+static inline bool rf_rate_take(struct rf_rate *rate, uint64_t now_ns, uint64_t *ret_wait_ns)
+{
+    bool is_allowed = rf_rate_allows(rate, now_ns, ret_wait_ns);
+    if (is_allowed) {
+        rf_rate_owe(rate, 1, now_ns);
+    }
+    return is_allowed;
 }
 
 #endif

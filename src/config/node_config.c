@@ -72,7 +72,7 @@ const struct rf_setting rf_node_settings[] = {
      "file with roles and the SHA-256 of access tokens for this node, in addition to those stored in the cluster"},
     {"http.http2", RF_SET_BOOL, AT(http.http2), 0, 0, "true", NULL, LIVE,
      "allow clients to use HTTP/2; open connections keep their protocol version"},
-    {"http.max_streams", RF_SET_INT, AT(http.max_streams), 1, 4096, "100", NULL, LIVE,
+    {"http.max_streams", RF_SET_INT, AT(http.max_streams), 1, 4096, "4096", NULL, LIVE,
      "concurrent requests on one HTTP/2 connection, including long polls; open connections keep their limit"},
     {"http.cors_origins", RF_SET_ORIGINS, AT(http.cors_origins), 0, 0, "", NULL, LIVE,
      "web pages of these origins may use the API from a browser (CORS); \"*\": all pages"},

@@ -35,7 +35,7 @@ static const struct rf_field fields[] = {
     {"w", QUORUM,
      "Write consistency level: the number of replicas that must acknowledge. "
      "Overrides the table's `write_quorum`. With `1`, one live replica is enough."},
-    {"timestamp", "{\"type\":\"integer\"}",
+    {"timestamp", "{\"type\":\"integer\",\"format\":\"int64\"}",
      "Client timestamp of the write in milliseconds since the epoch, like Cassandra's "
      "`USING TIMESTAMP`. A retry with the same timestamp is the same write."},
     {"context", TEXT,
@@ -72,7 +72,7 @@ static const struct rf_field fields[] = {
     {"position", TEXT,
      "The `position` from that node's previous response. `end` skips everything that the "
      "node has written, and returns no keys until `at_end`. Default: its oldest record."},
-    {"newer_than", "{\"type\":\"integer\",\"minimum\":0}",
+    {"newer_than", "{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0}",
      "Only writes with a `timestamp` above this value. Pass the lowest `horizon` "
      "of all nodes to skip old rows that repair and streaming have copied."},
     {"start", TEXT,
@@ -131,7 +131,7 @@ static const struct rf_field fields[] = {
     {"last_token", HEX64, "The ring token at which the items end. Default: the highest."},
     {"behind_key", "{\"type\":\"string\",\"pattern\":\"^([0-9a-f]{2})*$\",\"maxLength\":4096}",
      "At `first_token`, return only keys after this key. In hex, from the previous page."},
-    {"known_ms", "{\"type\":\"integer\",\"minimum\":0}",
+    {"known_ms", "{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0}",
      "Items with an earlier timestamp are returned as hashes, for an incremental backup. Default: no item is."},
     {"degraded", YES_NO,
      "Where too few replicas are left, read from the remaining ones. The page reports whether that happened."},

@@ -44,6 +44,7 @@ static const uint8_t feed_errors[] = {
 static const uint8_t log_errors[] = {RF_BAD_QUERY,          RF_TABLE_NOT_FOUND, RF_NODE_NOT_FOUND,
                                      RF_CHANGE_LOG_OFF,     RF_STARTING,        RF_NODE_LEFT,
                                      RF_QUORUM_UNAVAILABLE, RF_PLUGIN_OFF,      0};
+static const uint8_t probe_errors[] = {OF_ITEMS, RF_DATA_CORRUPT, 0};
 static const uint8_t batch_errors[] = {RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VALUE,
                                        RF_UNSUPPORTED_MEDIA, 0};
 static const uint8_t of_table[] = {RF_BAD_QUERY, RF_STARTING, RF_TABLE_NOT_FOUND,
@@ -254,7 +255,8 @@ static const struct rf_route list[] = {
          "does not stop the others. Each operation has the fields of a single request, and `op`: `put`, `get` or `delete`. "
          "The results are in the same order, each with the status and body of that single request. Operations on the "
          "same item run in order, and all others run concurrently. `siblings` is true if an operation ran in a table "
-         "that keeps siblings or merges values; in such a table, a batch that may be retried needs an idempotency key.",
+         "that keeps siblings or merges values; in such a table, a batch that may be retried needs an idempotency key. "
+         "A rate limit admits or throttles the batch as a whole. Retry it only unchanged, because an operation's position is part of its idempotency key.",
      .headers = "Idempotency-Key Ringfort-Stamp", .body = "operations! table consistency",
      .example =
          "{\"operations\":[{\"op\":\"put\",\"key\":\"a\",\"value\":\"SGVsbG8=\"},{\"op\":\"get\",\"key\":"
@@ -274,6 +276,13 @@ static const struct rf_route list[] = {
      .answer = "{\"digest\":\"6ce5b2d6b0a0f1c3\",\"hash_seed\":\"0000000000000000\",\"hash\":"
                "\"xxh3-64\",\"nodes\":[],\"tokens\":[]}",
      .errors = of_table},
+    {RF_HTTP_GET, "/api/v1/probe", RF_RIGHT_ITEMS, RF_CLASS_SMALL, JSON, rf_api_probe,
+     .id = "probeQuorum", .shape = "QuorumProbe",
+     .summary = "Test whether this node can reach a quorum",
+     .text =
+         "For a client's circuit breaker. The node performs a strong read of a missing key, which fails as soon as the node is partitioned from its "
+         "peers. Any role that may use the table can call it, whatever its key prefixes, and it is not audited.",
+     .query = "table", .answer = "{\"node\":\"n1\",\"region\":\"main\"}", .errors = probe_errors},
 
     /* Load balancers look at the status only, and accept what they like (S15). */
     {RF_HTTP_GET, "/health/live", RF_RIGHT_NONE, RF_CLASS_SMALL, NULL, rf_api_health_live,

@@ -78,6 +78,7 @@ static const struct shape {
     {"Replica", "node! region rack! client! alive!:bool", "A replica of a key."},
 
     /* Health and status */
+    {"QuorumProbe", "node! region!", "The node that has reached a quorum."},
     {"Probe", "status! reason detail degraded_tables:int certificate_days_left:int",
      "The response to a health check."},
     {"Health",

@@ -396,6 +396,15 @@ void rf_exchange_log_problem(const struct rf_exchange *exchange, enum rf_rc rc, 
            rf_rc_code(rc), text);
 }
 
+void rf_exchange_note_problem(struct rf_exchange *exchange, enum rf_rc rc)
+{
+    const struct rf_http_conn *http = exchange->conn;
+    if ((rc == RF_QUORUM_UNAVAILABLE || rc == RF_CIRCUIT_OPEN || rc == RF_REPLICA_TIMEOUT) &&
+        http != NULL && !http->is_member && !http->is_local) {
+        exchange->keep_alive = false;
+    }
+}
+
 void rf_exchange_problem(struct rf_exchange *exchange, enum rf_rc rc, const char *detail,
                          const char *extra)
 {
@@ -415,6 +424,7 @@ void rf_exchange_problem(struct rf_exchange *exchange, enum rf_rc rc, const char
         extra = may_write(exchange) ? RF_NOT_APPLIED : "";
     }
     exchange->problem = rc;
+    rf_exchange_note_problem(exchange, rc);
     rf_exchange_log_problem(exchange, rc, detail, id);
     rf_problem_json(&body, rc, detail, id, rf_slice_str(extra));
     rf_exchange_answer(exchange, rf_rc_http(rc), "application/problem+json", rf_buf_slice(&body),

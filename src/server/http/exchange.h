@@ -142,6 +142,9 @@ void rf_exchange_answer(struct rf_exchange *exchange, uint16_t status, const cha
                         struct rf_slice body, const struct rf_http_field *field);
 /* Finishes it with application/json, and frees the body. */
 void rf_exchange_json(struct rf_exchange *exchange, uint16_t status, struct rf_buf *body);
+/* Ends the connection after the response if the error means that this node cannot reach a quorum. A client behind a TCP load balancer then gets
+ * another node. rf_exchange_problem calls it. */
+void rf_exchange_note_problem(struct rf_exchange *exchange, enum rf_rc rc);
 /* What failed writes say of their outcome. */
 #define RF_NOT_APPLIED "\"write_outcome\":\"not_applied\""
 #define RF_OUTCOME_UNKNOWN "\"write_outcome\":\"unknown\""

@@ -21,7 +21,7 @@
 /* Bytes of a refused body. Some clients do not see the answer before they have sent their request, or fail when it is reset. */
 #define SKIP_MAX (32u * 1024 * 1024)
 /* What a client may waste: frames that carry no request cost 1, a request that it cancels 100, and each answer gives
- * 100 back. A client may cancel all its streams at once, and at least 100. */
+ * 100 back. A client may cancel as many streams as it has had open at once, and at least 100. */
 #define CANCELS_MIN 100u
 #define REQUEST_WORTH 100u
 
@@ -46,6 +46,16 @@ static int spend(struct rf_http2_session *http2, uint32_t cost)
     }
     http2->credit -= cost;
     return 0;
+}
+
+/* Raises the credit so that the client may cancel this many streams. */
+static void allow_cancels(struct rf_http2_session *http2, uint32_t n_streams)
+{
+    uint32_t needed = (REQUEST_WORTH + 1) * n_streams;
+    if (needed > http2->credit_max) {
+        http2->credit += needed - http2->credit_max;
+        http2->credit_max = needed;
+    }
 }
 
 static void note_sent(struct rf_pace *pace, uint64_t now_us, uint64_t bytes)
@@ -351,6 +361,7 @@ static int take_request(struct rf_http_conn *http, int32_t id, bool whole)
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     }
     exchange->stream.id = id;
+    allow_cancels(http2, http->n_exchanges);
     nghttp2_session_set_stream_user_data(http2->session, id, exchange);
     enum rf_rc rc = parse(http2, &request);
     if (rc == RF_OK) {
@@ -618,8 +629,7 @@ bool rf_http2_begin(struct rf_http_conn *http)
     if (http->http2 == NULL) {
         return false;
     }
-    http->http2->credit_max = (REQUEST_WORTH + 1) * (streams > CANCELS_MIN ? streams : CANCELS_MIN);
-    http->http2->credit = http->http2->credit_max;
+    allow_cancels(http->http2, CANCELS_MIN);
     if (!make_session(http)) {
         rf_mem_free(http->http2);
         http->http2 = NULL;

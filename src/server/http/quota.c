@@ -58,11 +58,37 @@ enum rf_rc rf_quota_role(struct rf_exchange *exchange, char ret_detail[200])
                : refuse(exchange, rate, "role", exchange->role->name, wait_ns, ret_detail);
 }
 
-void rf_quota_batch(struct rf_exchange *exchange, uint32_t n)
+/* Returns the table of a batch's operation if it has a rate limit, and otherwise NULL. An operation that was rejected has no table. */
+static const struct rf_table *find_limited(const struct rf_exchange *exchange, uint32_t op)
 {
-    if (!is_counted(exchange)) {
-        rf_rate_owe(rf_auth_rate(exchange->host->live.auth, exchange->role), n, now_ns(exchange));
+    uint64_t               id = exchange->ops[op].client.table;
+    const struct rf_table *table =
+        id == 0 ? NULL : rf_view_table_by_id(rf_shard_view(exchange->host->shard), id);
+    return table != NULL && table->rate != NULL ? table : NULL;
+}
+
+enum rf_rc rf_quota_batch(struct rf_exchange *exchange, char ret_detail[200])
+{
+    uint64_t time_ns = now_ns(exchange), wait_ns = 0;
+    bool     has_limit = false;
+    for (uint32_t i = 0; i < exchange->n_ops; i++) {
+        const struct rf_table *table = find_limited(exchange, i);
+        if (table != NULL && !rf_rate_allows(table->rate, time_ns, &wait_ns)) {
+            return refuse(exchange, table->rate, "table", table->name, wait_ns, ret_detail);
+        }
+        has_limit = has_limit || table != NULL;
     }
+    for (uint32_t i = 0; has_limit && i < exchange->n_ops; i++) {
+        const struct rf_table *table = find_limited(exchange, i);
+        if (table != NULL) {
+            rf_rate_owe(table->rate, 1, time_ns);
+        }
+    }
+    if (!is_counted(exchange)) { /* rf_quota_role has counted the first operation */
+        rf_rate_owe(rf_auth_rate(exchange->host->live.auth, exchange->role), exchange->n_ops - 1,
+                    time_ns);
+    }
+    return RF_OK;
 }
 
 enum rf_rc rf_quota_table(struct rf_exchange *exchange, const struct rf_table *table,

@@ -10,8 +10,9 @@
 
 /* A request for items of the exchange's role. RF_OK, or RF_RATE_LIMITED with a sentence; the answer then has the header fields. */
 enum rf_rc rf_quota_role(struct rf_exchange *exchange, char ret_detail[200]);
-/* The request has so many operations besides the first one: they count, and make later requests wait. */
-void rf_quota_batch(struct rf_exchange *exchange, uint32_t n);
+/* Admits or throttles a batch as a whole. It is admitted if each of its tables would admit one request. All its operations then count for
+ * their tables and for the role, and make later requests wait. As rf_quota_role. */
+enum rf_rc rf_quota_batch(struct rf_exchange *exchange, char ret_detail[200]);
 /* An operation on the table. As rf_quota_role. */
 enum rf_rc rf_quota_table(struct rf_exchange *exchange, const struct rf_table *table,
                           char ret_detail[200]);

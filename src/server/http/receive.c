@@ -38,6 +38,17 @@ static enum rf_rc check_access(struct rf_exchange *exchange, char ret_detail[200
     return rc;
 }
 
+/* Clients from OpenAPI Generator accept only the first JSON type among a route's responses, which may be that of its errors or of siblings. */
+static bool is_acceptable(const struct rf_http_request *request, const struct rf_route *route)
+{
+    if (route->media == NULL || rf_http_accepts(request, route->media)) {
+        return true;
+    }
+    return strcmp(route->media, "application/json") != 0 &&
+           (rf_http_accepts(request, "application/problem+json") ||
+            (route->right == RF_RIGHT_ITEMS && rf_http_accepts(request, "application/json")));
+}
+
 static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200])
 {
     const struct rf_http_request *request = exchange->request;
@@ -67,7 +78,7 @@ static enum rf_rc accept_head(struct rf_exchange *exchange, char ret_detail[200]
     if (rc != RF_OK) {
         return rc;
     }
-    if (route->media != NULL && !rf_http_accepts(request, route->media)) {
+    if (!is_acceptable(request, route)) {
         snprintf(ret_detail, 200,
                  "the Accept header excludes %s, the only media type of this route", route->media);
         return RF_NOT_ACCEPTABLE;

@@ -65,7 +65,7 @@ def the_other_calls(probe):
     """What surface_calls.py does through commands, or not at all. The cluster has the spare node n4."""
     ask = probe.ask
     for path in ("/openapi.json", "/console", "/console/style.css", f"{ADMIN}/health", f"{ADMIN}/history", f"{ADMIN}/nodes/n2/history",
-                 f"{ADMIN}/slow-requests",
+                 f"{ADMIN}/slow-requests", "/api/v1/probe",
                  "/api/v1/ring?table=default", "/api/v1/tables/carts/items", "/api/v1/tables/carts/log", f"{ADMIN}/can-stop?nodes=n1,n2"):
         ask(f"GET {path}")
     ask("POST /api/v1/batch", {"table": "carts", "operations": [{"op": "put", "key": "c", "value": "Yw=="}, {"op": "get", "key": "c", "r": 3},

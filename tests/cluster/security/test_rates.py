@@ -88,6 +88,19 @@ def test_refused_operations_of_a_batch_count(shared):
     assert scrape(first)["ringfort_client_refusals_total"]["samples"].get((("principal", "looker-1"), ("status", "403"))) == 2
 
 
+def test_a_table_admits_or_throttles_a_batch_as_a_whole(shared):
+    """An idle table takes a batch that is larger than its burst. While that is paid back, a batch changes nothing, even in other tables."""
+    first = shared.nodes[0]
+    assert first.request("PUT", "/admin/v1/tables/limited", data="version: 1\ntable: limited\nrequests_per_second: 2\n").ok
+    puts = [{"op": "put", "table": "limited", "key": str(i), "value": ""} for i in range(500)]
+    results = first.request("POST", "/api/v1/batch", json={"operations": puts}).json()["results"]
+    assert [one["status"] for one in results] == [201] * 500
+    refused = first.request("POST", "/api/v1/batch", json={"operations": [{"op": "put", "key": "beside", "value": ""}, puts[0]]})
+    assert (refused.status_code, refused.json()["code"], refused.json()["write_outcome"]) == (429, "RF-RATE-LIMITED", "not_applied")
+    assert int(refused.headers["Retry-After"]) > 100 and refused.headers["RateLimit-Policy"] == '"table limited";q=2;w=1'
+    assert first.value("beside", consistency="strong") is None
+
+
 def test_a_large_batch_is_paid_back_in_time(shared):
     """A batch takes 100 seconds of a limit in advance. Its client obeys Retry-After, and the node keeps its share: the time that is
     left does not grow."""

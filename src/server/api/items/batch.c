@@ -105,6 +105,7 @@ void rf_api_item_problem(struct rf_item_op *op, enum rf_rc rc, const char *detai
         return;
     }
     op->problem = rc;
+    rf_exchange_note_problem(op->exchange, rc);
     rf_exchange_id(op->exchange, id);
     rf_exchange_log_problem(op->exchange, rc, detail, id);
     rf_usage_refusal(&op->exchange->host->clients->usage, op->exchange->principal, rf_rc_http(rc));
@@ -228,6 +229,23 @@ static bool relay(struct rf_exchange *exchange)
                "this node cannot use a table of the batch, and no other member has accepted the batch");
 }
 
+/* Runs the operations, unless the batch is rejected as a whole. */
+static void run(struct rf_exchange *exchange, bool has_stamp)
+{
+    char       why[200] = "a batch with Ringfort-Stamp must not name an item twice";
+    enum rf_rc rc = has_stamp && has_item_twice(exchange->ops, exchange->n_ops)
+                        ? RF_BAD_REQUEST
+                        : rf_quota_batch(exchange, why);
+    if (rc != RF_OK) {
+        rf_exchange_drop_ops(exchange);
+        rf_exchange_problem(exchange, rc, why, RF_NOT_APPLIED);
+    } else if (exchange->batch.n_over == exchange->n_ops) {
+        finish(exchange);
+    } else {
+        rf_exchange_run(exchange);
+    }
+}
+
 void rf_api_batch(struct rf_exchange *exchange)
 {
     char                     text[128];
@@ -260,7 +278,6 @@ void rf_api_batch(struct rf_exchange *exchange)
         return;
     }
     exchange->batch.is = true;
-    rf_quota_batch(exchange, n - 1);
     for (uint32_t i = 0; i < n; i++) {
         make_op(exchange, &ops[i], i, batch, retry);
     }
@@ -271,16 +288,7 @@ void rf_api_batch(struct rf_exchange *exchange)
     exchange->n_ops = n;
     if (relayed) {
         rf_exchange_drop_ops(exchange);
-        return;
-    }
-    if (retry.stamp_us != 0 && has_item_twice(ops, n)) {
-        rf_exchange_drop_ops(exchange);
-        rf_exchange_problem(exchange, RF_BAD_REQUEST,
-                            "a batch with Ringfort-Stamp must not name an item twice",
-                            RF_NOT_APPLIED);
-    } else if (exchange->batch.n_over == n) {
-        finish(exchange);
     } else {
-        rf_exchange_run(exchange);
+        run(exchange, retry.stamp_us != 0);
     }
 }

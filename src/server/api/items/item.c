@@ -144,12 +144,14 @@ static bool check_item(struct rf_item_op *op, struct rf_item_request *item,
     if (table == NULL) {
         return false;
     }
-    item->rc = rf_quota_table(exchange, table, item->detail);
-    if (item->rc != RF_OK) {
-        return false;
-    }
-    if (item->key.size != 0 && !exchange->batch.is) {
-        name_replicas(exchange, table, rf_buf_slice(&item->key));
+    if (!exchange->batch.is) { /* a batch is admitted as a whole */
+        item->rc = rf_quota_table(exchange, table, item->detail);
+        if (item->rc != RF_OK) {
+            return false;
+        }
+        if (item->key.size != 0) {
+            name_replicas(exchange, table, rf_buf_slice(&item->key));
+        }
     }
     if (item->quorum > table->side[0].copies) {
         rf_item_error(

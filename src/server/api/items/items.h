@@ -48,6 +48,8 @@ uint64_t rf_api_expiry_time_ms(const struct rf_item_op *op);
  * @param values if false, only key and version are written, and the row is a summary (format/summary.h) */
 enum rf_rc rf_api_put_listed(struct rf_buf *body, const struct rf_item_op *op,
                              const struct rf_row *row, bool values);
+/* probe.c */
+void rf_api_probe(struct rf_exchange *exchange);
 /* list.c */
 void rf_api_list(struct rf_exchange *exchange);
 /* Writes the response body for a page whose items are in op->result. */
