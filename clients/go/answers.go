@@ -3,6 +3,7 @@ package ringfort
 // Classifies responses. No header identifies a node's response, so it is distinguished from a gateway's by its shape.
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"path"
@@ -10,7 +11,7 @@ import (
 )
 
 type response struct {
-	node    string
+	node    *node
 	status  int
 	header  http.Header
 	body    []byte
@@ -73,8 +74,8 @@ func (r *response) takeSuccess(asked *request) bool {
 		return r.status == 304 && asked.wait != 0
 	}
 	var has struct {
-		Version, Context, Siblings, Items, Changes, Nodes, State present
-		Results                                                  []briefResult
+		Version, Context, Siblings, Items, Changes, Node, Nodes, State present
+		Results                                                        []briefResult
 	}
 	if json.Unmarshal(r.body, &has) != nil {
 		return false
@@ -90,6 +91,8 @@ func (r *response) takeSuccess(asked *request) bool {
 		return bool(has.Items)
 	case "changes":
 		return bool(has.Changes)
+	case "probe":
+		return bool(has.Node)
 	case "ring":
 		return bool(has.Nodes)
 	}
@@ -103,13 +106,13 @@ func (r *response) judge(asked *request) {
 	}
 	r.problem = &Error{Status: r.status}
 	if r.status < 400 || json.Unmarshal(r.body, r.problem) != nil || !strings.HasPrefix(r.problem.Code, "RF-") {
-		r.problem = &Error{Status: r.status, Detail: either(string(r.body[:least(len(r.body), 200)]), "an empty response"), WriteOutcome: "unknown",
+		r.problem = &Error{Status: r.status, Detail: cmp.Or(string(r.body[:min(len(r.body), 200)]), "an empty response"), WriteOutcome: "unknown",
 			Retryable: r.status == 429 || (r.status >= 502 && r.status <= 504)}
 	}
 }
 
 // trouble returns the response's problem or outage, or a zero Error for a success.
-func (r *response) trouble() Error { return orZero(either(r.problem, r.outage)) }
+func (r *response) trouble() Error { return orZero(cmp.Or(r.problem, r.outage)) }
 
 // isUnchanged reports whether a long poll has ended without a change.
 func (r *response) isUnchanged() bool { return r.status == 304 && r.problem == nil }

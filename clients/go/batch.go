@@ -37,7 +37,11 @@ type BatchOptions struct {
 }
 
 // Batch performs up to 1,000 operations, and returns a result for each. It is not atomic: one that fails does not stop the others.
+// A batch that exceeds a rate limit is retried as a whole.
 func (c *Client) Batch(ctx context.Context, ops []Op, options *BatchOptions) ([]Result, error) {
+	if len(ops) == 0 {
+		return []Result{}, nil
+	}
 	o, keys := orZero(options), map[string]bool{}
 	for _, op := range ops {
 		keys[op.wire.key()] = true
@@ -56,6 +60,7 @@ func (c *Client) Batch(ctx context.Context, ops []Op, options *BatchOptions) ([]
 			passed, places = append(passed, ops[i]), append(places, i)
 		}
 	}
+	// These operations change their positions, and so their idempotency keys. That is safe only because none of them has taken effect.
 	if len(passed) != 0 {
 		again, _, err := c.batch(ctx, request{header: r.header}, passed, "")
 		for i, place := range places {
@@ -77,14 +82,12 @@ func (c *Client) batch(ctx context.Context, r request, ops []Op, consistency Con
 	for _, op := range ops {
 		body.Operations = append(body.Operations, op.wire)
 	}
-	if len(ops) != 0 {
-		r.key = ops[0].wire.key()
-	}
+	r.operation, r.batchSize, r.isAboutItems = "batch", len(ops), true
 	r.table, r.method, r.path, r.body = c.table, http.MethodPost, "/api/v1/batch", marshal(body)
 	if err := c.meetMembers(ctx, &r); err != nil {
 		return nil, false, err
 	}
-	answer, err := c.sendStamped(ctx, r)
+	answer, err := c.send(ctx, r)
 	all, err := decode[struct{ Results []wireResult }](answer, err)
 	if err != nil {
 		return nil, false, err

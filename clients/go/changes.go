@@ -69,7 +69,8 @@ type feedPage struct {
 // or the context ends. Once started, it waits out any outage, and logs the reason to the standard logger.
 func (c *Client) Changes(ctx context.Context, options *ChangesOptions, each func(Change) error) error {
 	o := orZero(options)
-	r := request{method: http.MethodPost, path: c.tablePath() + "/changes", query: url.Values{"prefix": {o.Prefix}}, table: c.table, key: o.Prefix, ofFeed: true}
+	r := request{operation: "changes", method: http.MethodPost, path: c.tablePath() + "/changes", query: url.Values{"prefix": {o.Prefix}},
+		table: c.table, ofFeed: true, skipsQueue: true}
 	for cursor, warning := strings.TrimSpace(o.Cursor), ""; ; {
 		if r.body = []byte("{}"); cursor != "" {
 			r.body = marshal(map[string]string{"cursor": cursor})
@@ -107,7 +108,7 @@ func (c *Client) nextChanges(ctx context.Context, r *request, once bool) (*feedP
 		isOutage := passes(err) && (r.nodes != nil || problem.Code != "")
 		switch {
 		case err == nil:
-			r.nodes = []string{answer.node}
+			r.nodes = []*node{answer.node}
 			return &page, nil
 		case problem.Code == "RF-INVALID-VALUE" && strings.Contains(problem.Detail, "cursor"):
 			return nil, errors.New("ringfort: the cursor is not one that Changes has returned")

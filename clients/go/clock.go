@@ -14,7 +14,7 @@ func thisMoment() moment { return moment{time.Now(), wallClock()} }
 
 // age returns the time since m, according to whichever clock has advanced more.
 func (m moment) age() time.Duration {
-	return greatest(time.Since(m.monotonic), wallClock().Sub(m.wall))
+	return max(time.Since(m.monotonic), wallClock().Sub(m.wall))
 }
 
 // drift returns how far the two clocks have diverged since m.

@@ -1,6 +1,7 @@
 package ringfort
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -23,6 +24,8 @@ var (
 	ErrLocked = errors.New("ringfort: somebody else has the lock")
 	// ErrLockLost means that a lock could not be renewed in time or was taken away, so somebody else may have had it meanwhile.
 	ErrLockLost = errors.New("ringfort: the lock is not held any more")
+	// ErrNotALock means that the key of a lock has an ordinary item, which nobody would release.
+	ErrNotALock = errors.New("ringfort: the item is not a lock")
 
 	errClosed = errors.New("the client is closed")
 )
@@ -54,7 +57,7 @@ var (
 // Error returns the message, with access tokens masked and terminal control characters escaped.
 func (e *Error) Error() string {
 	var text strings.Builder
-	fmt.Fprintf(&text, "ringfort: %s (%s)", e.Detail, either(e.Code, fmt.Sprint(e.Status)))
+	fmt.Fprintf(&text, "ringfort: %s (%s)", e.Detail, cmp.Or(e.Code, fmt.Sprint(e.Status)))
 	for _, field := range e.Fields {
 		fmt.Fprintf(&text, "; %s: %s", field.Pointer, field.Detail)
 	}
@@ -74,6 +77,8 @@ func (e *Error) Is(target error) bool {
 		return e.Status == 412 && e.Code != ""
 	case ErrRefused:
 		return e.Code == "RF-UPDATE-REFUSED"
+	case ErrNotALock:
+		return e.Code == "RF-NOT-A-LOCK"
 	case ErrUnknownOutcome:
 		return e.WriteOutcome == "unknown"
 	}

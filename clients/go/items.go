@@ -3,6 +3,7 @@ package ringfort
 // Reads and writes of one item.
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -47,7 +48,7 @@ func keyOf(key string) wireKey {
 	return wireKey{Bytes: []byte(key)}
 }
 
-func (k wireKey) key() string { return either(k.Text, string(k.Bytes)) }
+func (k wireKey) key() string { return cmp.Or(k.Text, string(k.Bytes)) }
 
 type wireItem struct {
 	wireKey
@@ -153,7 +154,7 @@ func (c *Client) Get(ctx context.Context, key string, options *GetOptions) (*Ite
 	if consistency := orZero(options).Consistency; consistency != "" {
 		query.Set("consistency", string(consistency))
 	}
-	body, err := decode[wireItem](c.sendToKey(ctx, key, request{method: http.MethodGet, path: itemPath, query: query}))
+	body, err := decode[wireItem](c.sendToKey(ctx, key, request{operation: "get", method: http.MethodGet, path: itemPath, query: query}))
 	if err != nil {
 		return nil, err
 	}
@@ -211,12 +212,12 @@ func (c *Client) sendAgreed(ctx context.Context, key string, r request, ownKey s
 
 // write sends a put or a delete with an idempotency key, so that its attempts count as one write. That needs
 // a majority of the replicas, so a write with its own W gets no key.
-func (c *Client) write(ctx context.Context, method, key string, value *[]byte, o WriteOptions) (wireItem, error) {
+func (c *Client) write(ctx context.Context, operation, method, key string, value *[]byte, o WriteOptions) (wireItem, error) {
 	header, err := condition(o.IfVersion, o.IfAbsent, o.IfExists)
 	if err != nil {
 		return wireItem{}, err
 	}
-	r := request{method: method, path: itemPath, header: header, agreed: len(header) != 0,
+	r := request{operation: operation, method: method, path: itemPath, header: header, agreed: len(header) != 0,
 		body: marshal(wireOp{wireKey: keyOf(key), Table: c.table, Value: value, TTL: seconds(o.TTL), Context: o.Context, W: o.W})}
 	if r.agreed && o.W == 0 {
 		return decode[wireItem](c.sendAgreed(ctx, key, r, o.IdempotencyKey))
@@ -236,7 +237,7 @@ func (c *Client) write(ctx context.Context, method, key string, value *[]byte, o
 
 // Put stores a value, and returns the item with its new version.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options *WriteOptions) (*Item, error) {
-	body, err := c.write(ctx, http.MethodPost, key, valueOf(value), orZero(options))
+	body, err := c.write(ctx, "put", http.MethodPost, key, valueOf(value), orZero(options))
 	if err != nil {
 		return nil, err
 	}
@@ -245,7 +246,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, options *Wri
 
 // Delete deletes the item, if there is one.
 func (c *Client) Delete(ctx context.Context, key string, options *WriteOptions) error {
-	_, err := c.write(ctx, http.MethodDelete, key, nil, orZero(options))
+	_, err := c.write(ctx, "delete", http.MethodDelete, key, nil, orZero(options))
 	return err
 }
 
@@ -271,19 +272,19 @@ func (c *Client) Update(ctx context.Context, key string, change func(old []byte)
 			return nil, err
 		}
 		item, err := c.Put(ctx, key, value, &WriteOptions{TTL: o.TTL, IfVersion: orZero(old).Version, IfAbsent: old == nil})
-		if !errors.Is(err, ErrConflict) || attempt >= either(o.Tries, 100) {
+		if !errors.Is(err, ErrConflict) || attempt >= cmp.Or(o.Tries, 100) {
 			return item, err
 		}
 		if err := sleep(ctx, randomBelow(bound)); err != nil {
 			return nil, err
 		}
-		bound = least(2*bound, 250*time.Millisecond)
+		bound = min(2*bound, 250*time.Millisecond)
 	}
 }
 
 // waitFor long-polls for a version other than after. If after is empty, it is a plain read. The status is 304 if nothing has changed.
 func (c *Client) waitFor(ctx context.Context, key, after string) (*response, error) {
-	r := request{method: http.MethodGet, path: itemPath, query: c.itemQuery(key)}
+	r := request{operation: "watch", method: http.MethodGet, path: itemPath, query: c.itemQuery(key), skipsQueue: true}
 	r.query.Set("consistency", string(Strong))
 	r.query.Set("wait", waitMax.String())
 	if after != "" {

@@ -51,7 +51,7 @@ func (l *lease) renew(next grant) {
 // guard waits until the lock is lost or the context ends, and then cancels the work.
 func (l *lease) guard(ctx context.Context) {
 	defer l.cancel()
-	for l.left() > 0 && sleep(ctx, least(l.left(), clockLook)) == nil {
+	for l.left() > 0 && sleep(ctx, min(l.left(), clockLook)) == nil {
 	}
 }
 
@@ -66,10 +66,3 @@ func (l *lease) Err() error {
 	l.Done()
 	return l.Context.Err()
 }
-
-// endless wraps a context, keeping its values but ignoring its cancellation.
-type endless struct{ context.Context }
-
-func (endless) Deadline() (time.Time, bool) { return time.Time{}, false }
-func (endless) Done() <-chan struct{}       { return nil }
-func (endless) Err() error                  { return nil }

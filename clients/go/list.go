@@ -3,6 +3,7 @@ package ringfort
 // Listings: table scans, range queries and pagination.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -69,7 +70,7 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 		r.query.Set("limit", strconv.Itoa(o.Limit))
 	}
 	var answer *response
-	if lowest := either(o.Start, o.Prefix); lowest != "" { // this key is in the listing's key group, if it has one
+	if lowest := cmp.Or(o.Start, o.Prefix); lowest != "" { // this key is in the listing's key group, if it has one
 		answer, err = c.sendToKey(ctx, lowest, r)
 	} else if err = c.meetMembers(ctx, &r); err == nil {
 		answer, err = c.send(ctx, r)
@@ -94,8 +95,8 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 // Page returns one page of a listing, with at most 1,000 items.
 func (c *Client) Page(ctx context.Context, options *ListOptions) (*Page, error) {
 	o := orZero(options)
-	o.Limit = least(o.Limit, pageMax)
-	page, _, err := c.list(ctx, o, request{query: url.Values{}})
+	o.Limit = min(o.Limit, pageMax)
+	page, _, err := c.list(ctx, o, request{operation: "list", query: url.Values{}})
 	return page, err
 }
 
@@ -103,7 +104,7 @@ func (c *Client) Page(ctx context.Context, options *ListOptions) (*Page, error) 
 func (c *Client) pages(ctx context.Context, o ListOptions, each func([]*Item) error) error {
 	for left := o.Limit; ; {
 		next := o
-		next.Limit = either(left, pageMax)
+		next.Limit = cmp.Or(left, pageMax)
 		page, err := c.Page(ctx, &next)
 		if err == nil {
 			err = each(page.Items)
@@ -132,7 +133,7 @@ func (c *Client) Items(ctx context.Context, options *ListOptions, each func(*Ite
 // WatchItems is like Watch for the result of Items, which may have at most 1,000 items and 1 MiB. With a
 // Limit, which needs a key group, the group may have any size.
 func (c *Client) WatchItems(ctx context.Context, options *ListOptions, each func([]*Item) error) error {
-	for r := (request{query: url.Values{"wait": {waitMax.String()}}}); ; {
+	for r := (request{operation: "watch", query: url.Values{"wait": {waitMax.String()}}, skipsQueue: true}); ; {
 		page, version, err := c.list(ctx, orZero(options), r)
 		if page != nil {
 			r.query.Set("after", version)
@@ -152,7 +153,7 @@ func (c *Client) DeletePrefix(ctx context.Context, prefix string) (count int, er
 	}
 	err = c.pages(ctx, ListOptions{Prefix: prefix}, func(items []*Item) error {
 		for len(items) != 0 {
-			n := least(len(items), deletesMax)
+			n := min(len(items), deletesMax)
 			if err := c.deleteItems(ctx, items[:n]); err != nil {
 				return err
 			}

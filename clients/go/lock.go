@@ -4,8 +4,11 @@ package ringfort
 // random, so a read can resolve a write whose outcome is unknown.
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net/http"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -13,7 +16,12 @@ import (
 const (
 	cancelGrace = time.Second // how long a cancelled call waits to release a lock that it may have taken
 	settleTries = 3           // attempts to resolve an unknown outcome, if the caller does not want to wait
+	// The longest remaining TTL of an item that counts as a lock whatever its value is, such as one taken with the CLI.
+	foreignLockMax = time.Hour
 )
+
+// lockToken matches the value of a client's lock. The JavaScript client of 0.4.0 writes a UUID with hyphens.
+var lockToken = regexp.MustCompile(`^([0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
 // LockOptions are the options of Lock.
 type LockOptions struct {
@@ -37,12 +45,14 @@ type lock struct {
 }
 
 // Lock holds a lock while work runs, and renews it. If that fails, the context of work ends, and the error is ErrLockLost.
+// If the key has an ordinary item, the error is ErrNotALock. If work succeeds but the release is rejected, as for a role without
+// the permission to delete, Lock returns that rejection.
 //
 // A process can stall at any moment, even just after checking its context. So pass fence, a fencing token, to the protected resource, and make that
 // reject tokens below the highest that it has seen. Each holder of the key gets a higher token than all before it.
 func (c *Client) Lock(ctx context.Context, key string, options *LockOptions, work func(ctx context.Context, fence uint64) error) error {
 	o := orZero(options)
-	l := &lock{client: c, key: key, token: randomID(), ttl: time.Duration(seconds(either(o.TTL, 30*time.Second))) * time.Second}
+	l := &lock{client: c, key: key, token: randomID(), ttl: time.Duration(seconds(cmp.Or(o.TTL, 30*time.Second))) * time.Second}
 	if l.ttl < 2*time.Second {
 		return errors.New("ringfort: the TTL of a lock is at least 2 seconds")
 	}
@@ -67,7 +77,7 @@ func (l *lock) acquireOrUndo(ctx context.Context, wait time.Duration) error {
 			case <-ctx.Done():
 			}
 		}
-		l.release(ctx)
+		_, _ = l.release(ctx) // the reason for not acquiring the lock is more important
 		close(undone)
 	}()
 	select {
@@ -90,7 +100,7 @@ func (l *lock) hold(ctx context.Context, work func(context.Context, uint64) erro
 	clock, _, _ := strings.Cut(l.version, "-") // the version's timestamp, which exceeds that of every earlier version
 	held := &lease{grant: l.grant}
 	held.Context, held.cancel = context.WithCancel(ctx)
-	renewing, stopRenewing := context.WithCancel(endless{ctx}) // work may continue for a while after ctx has ended
+	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx)) // work may continue for a while after ctx has ended
 	kept := make(chan struct{})
 	go func() {
 		held.guard(renewing)
@@ -105,8 +115,11 @@ func (l *lock) hold(ctx context.Context, work func(context.Context, uint64) erro
 		held.cancel()
 		stopRenewing()
 		<-kept
-		if wasTaken := l.release(ctx); (wasLost || wasTaken) && (err == nil || errors.Is(err, context.Canceled)) {
+		wasTaken, rejection := l.release(ctx)
+		if (wasLost || wasTaken) && (err == nil || errors.Is(err, context.Canceled)) {
 			err = ErrLockLost
+		} else if err == nil {
+			err = rejection
 		}
 	}()
 	return work(held, hex64(clock))
@@ -120,7 +133,7 @@ func (l *lock) write(ctx context.Context) (bool, error) {
 	if err == nil {
 		l.version, l.grant = item.Version, grant{sent, l.ttl}
 		if !item.ExpiresAt.IsZero() {
-			l.grant.life = least(l.ttl, item.ExpiresAt.Sub(item.Timestamp))
+			l.grant.life = min(l.ttl, item.ExpiresAt.Sub(item.Timestamp))
 		}
 	} else if errors.Is(err, ErrConflict) || errors.Is(err, ErrUnknownOutcome) {
 		return false, nil
@@ -140,6 +153,11 @@ func (l *lock) read(ctx context.Context) (*Item, error) {
 	return item, nil
 }
 
+// canBeLock reports whether waiting for another holder's item makes sense.
+func canBeLock(item *Item) bool {
+	return !item.ExpiresAt.IsZero() && (time.Until(item.ExpiresAt) <= foreignLockMax || lockToken.Match(item.Value))
+}
+
 // acquire takes the lock. If an unknown outcome turns out to be a success, the item is written again, because only then is its expiry
 // known. The context never cancels a write, which could otherwise take effect after the release.
 func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
@@ -150,11 +168,11 @@ func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 		defer cancel()
 	}
 	for lateTries := settleTries; ; {
-		if written, err := l.write(endless{ctx}); err != nil || (written && l.grant.left() > 0) {
+		if written, err := l.write(context.WithoutCancel(ctx)); err != nil || (written && l.grant.left() > 0) {
 			return err
 		}
 		other, err := l.read(ctx)
-		for other != nil && waiting.Err() == nil {
+		for other != nil && canBeLock(other) && waiting.Err() == nil {
 			if _, err := l.client.waitFor(waiting, l.key, other.Version); err != nil && waiting.Err() == nil {
 				return err
 			}
@@ -169,6 +187,10 @@ func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		if other != nil && !canBeLock(other) {
+			return &Error{Status: http.StatusConflict, Code: "RF-NOT-A-LOCK",
+				Detail: "the key has an item that is not a lock, because it expires late or never: use another key for the lock"}
+		}
 		if other != nil || lateTries == 0 {
 			return ErrLocked
 		}
@@ -179,7 +201,8 @@ func (l *lock) acquire(ctx context.Context, wait time.Duration) error {
 func (l *lock) keep(ctx context.Context, held *lease) {
 	patient := l.client
 	defer func() { l.client = patient }()
-	l.client = &Client{patient.cluster, patient.table, greatest(time.Second, l.grant.life/4)} // so that a hung node leaves time to try another
+	hurry := max(time.Second, l.grant.life/4) // so that a hung node leaves time to try another
+	l.client = &Client{cluster: patient.cluster, table: patient.table, hurry: hurry, skipsQueue: true}
 	for sleep(ctx, clockLook) == nil && held.left() > 0 {
 		if l.grant.sent.age() < l.grant.life/3-clockLook {
 			continue
@@ -194,23 +217,32 @@ func (l *lock) keep(ctx context.Context, held *lease) {
 	}
 }
 
-// release deletes the lock's item, even if the context has ended. If that fails, the item expires. It reports
-// whether somebody else removed or replaced the item before its expiry.
-func (l *lock) release(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(endless{ctx}, least(l.ttl, l.client.config.Timeout))
+// release deletes the lock's item, even if the context has ended. If that fails, the item expires. It reports whether somebody else
+// removed or replaced the item before its expiry, and returns the error if a node has rejected the release. An outage is no error.
+func (l *lock) release(ctx context.Context) (wasTaken bool, rejection error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(l.ttl, l.client.config.Timeout))
 	defer cancel()
+	l.client = &Client{cluster: l.client.cluster, table: l.client.table, skipsQueue: true}
 	// Allow one extra attempt, because a renewal that is still in flight may make one fail.
 	for left, inDoubt := settleTries+1, false; l.mayExist && left > 0; left-- {
 		if l.version == "" {
 			if _, err := l.read(ctx); err != nil || l.version == "" {
-				return err == nil && !inDoubt && l.grant.life != 0 && l.grant.left() > 0
+				return err == nil && !inDoubt && l.grant.life != 0 && l.grant.left() > 0, rejectionOf(err)
 			}
 		}
 		err := l.client.Delete(ctx, l.key, &WriteOptions{IfVersion: l.version})
 		if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnknownOutcome) {
-			break
+			return false, rejectionOf(err)
 		}
 		l.version, inDoubt = "", inDoubt || errors.Is(err, ErrUnknownOutcome)
 	}
-	return false
+	return false, nil
+}
+
+// rejectionOf returns err if it is a node's permanent error, and otherwise nil.
+func rejectionOf(err error) error {
+	if problem := problemOf(err); problem.Code != "" && !problem.Retryable && problem.WriteOutcome != "applied" {
+		return err
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package ringfort
 // Decides when a response counts as slow, and how many hedged requests and retries the client may send.
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -35,7 +36,7 @@ func (l *latencies) delay(of kind) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if usual, ok := l.usual[of]; ok {
-		return greatest(leastDelay, usual.mean+4*usual.deviation)
+		return max(leastDelay, usual.mean+4*usual.deviation)
 	}
 	return firstDelay
 }
@@ -43,7 +44,7 @@ func (l *latencies) delay(of kind) time.Duration {
 func (l *latencies) note(of kind, took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	usual := either(l.usual[of], latency{took, took / 2})
+	usual := cmp.Or(l.usual[of], latency{took, took / 2})
 	usual.deviation += ((took - usual.mean).Abs() - usual.deviation) / 4
 	usual.mean += (took - usual.mean) / 8
 	l.usual[of] = usual
@@ -58,7 +59,7 @@ type budget struct {
 func (b *budget) add(tokens float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.spent = greatest(0, b.spent-tokens)
+	b.spent = max(0, b.spent-tokens)
 }
 
 func (b *budget) take() bool {

@@ -22,7 +22,7 @@ const (
 	ReturnsNumber Returns = "number"
 )
 
-// PatchOptions are the options of Patch.
+// PatchOptions are the options of Patch and MergePatch.
 type PatchOptions struct {
 	// TTL replaces the item's expiry. Default: the expiry is unchanged.
 	TTL time.Duration
@@ -38,7 +38,8 @@ type PatchOptions struct {
 	IdempotencyKey string
 }
 
-func (c *Client) patch(ctx context.Context, key string, patch []byte, o PatchOptions) ([]byte, error) {
+// patch sends an update. An empty contentType stands for a JSON Patch.
+func (c *Client) patch(ctx context.Context, key string, patch []byte, contentType string, o PatchOptions) ([]byte, error) {
 	query := c.itemQuery(key)
 	for name, ttl := range map[string]time.Duration{"ttl": o.TTL, "new_ttl": o.NewTTL} {
 		if ttl != 0 {
@@ -52,7 +53,10 @@ func (c *Client) patch(ctx context.Context, key string, patch []byte, o PatchOpt
 	if err != nil {
 		return nil, err
 	}
-	r := request{method: http.MethodPatch, path: itemPath, query: query, header: header, agreed: true, repeatable: len(patch) == 0,
+	if contentType != "" {
+		header["Content-Type"] = contentType
+	}
+	r := request{operation: "patch", method: http.MethodPatch, path: itemPath, query: query, header: header, agreed: true, repeatable: len(patch) == 0,
 		body: append([]byte{}, patch...)} // copied, because a losing attempt may still read it after the call returns
 	answer, err := c.sendAgreed(ctx, key, r, o.IdempotencyKey)
 	switch {
@@ -72,7 +76,16 @@ func (c *Client) Patch(ctx context.Context, key string, patch []byte, options *P
 	if len(patch) == 0 {
 		return nil, errors.New("ringfort: the patch is empty; Touch changes only the expiry")
 	}
-	return c.patch(ctx, key, patch, orZero(options))
+	return c.patch(ctx, key, patch, "", orZero(options))
+}
+
+// MergePatch updates the item atomically with a JSON Merge Patch (RFC 7386): objects are merged, null removes a member, and any
+// other value replaces the old one. Its options and its result are those of Patch.
+func (c *Client) MergePatch(ctx context.Context, key string, document []byte, options *PatchOptions) ([]byte, error) {
+	if len(document) == 0 {
+		return nil, errors.New("ringfort: the merge patch is empty; Touch changes only the expiry")
+	}
+	return c.patch(ctx, key, document, "application/merge-patch+json", orZero(options))
 }
 
 // IncrOptions are the options of Incr.
@@ -99,7 +112,7 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOp
 		Max   *int64 `json:"max,omitempty"`
 	}
 	o := orZero(options)
-	value, err := c.patch(ctx, key, marshal([]operation{{"incr", o.Path, by, o.Min, o.Max}}),
+	value, err := c.patch(ctx, key, marshal([]operation{{"incr", o.Path, by, o.Min, o.Max}}), "",
 		PatchOptions{TTL: o.TTL, NewTTL: o.NewTTL, Returns: ReturnsNumber, IdempotencyKey: o.IdempotencyKey})
 	if err != nil {
 		return 0, err
@@ -109,6 +122,6 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, options *IncrOp
 
 // Touch gives the item a new time to live, and keeps its value. Without an item the error is ErrNotFound.
 func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration) error {
-	_, err := c.patch(ctx, key, []byte{}, PatchOptions{TTL: ttl})
+	_, err := c.patch(ctx, key, []byte{}, "", PatchOptions{TTL: ttl})
 	return err
 }

@@ -3,7 +3,6 @@ package ringfort
 // Client timestamps for writes, derived from the nodes' time. A wrong timestamp costs a second request or an error, but never reorders writes.
 
 import (
-	"context"
 	"strconv"
 	"strings"
 	"sync"
@@ -69,21 +68,19 @@ func mayFallBack(problem *Error, inDoubt bool) bool {
 	return problem != nil && (problem.Code == "RF-STAMP-PASSED" || (problem.Code == "RF-STAMP-UNSUPPORTED" && !inDoubt))
 }
 
-// sendStamped sends a request about items. All its attempts share one timestamp, and its response provides the time for the next one.
-func (c *Client) sendStamped(ctx context.Context, r request) (*response, error) {
+// stamp gives a write its client timestamp, if it may have one. All its attempts share that timestamp.
+func (c *cluster) stamp(r *request) {
 	if r.mayStamp && !c.config.NoStamps {
-		if stamp := c.stamps.next(c.table); stamp != 0 {
+		if stamp := c.stamps.next(r.table); stamp != 0 {
 			r.header = map[string]string{"Idempotency-Key": r.header["Idempotency-Key"], "Ringfort-Stamp": strconv.FormatInt(stamp, 10)}
 		}
 	}
-	began := thisMoment()
-	answer, err := c.send(ctx, r)
-	if err != nil {
-		return nil, err
-	}
+}
+
+// noteTime takes the time for the table's next timestamp from a response about items.
+func (c *cluster) noteTime(table string, answer *response, took time.Duration) {
 	offered := answer.header.Get("Ringfort-Time")
-	if offered != "" || answer.status < 300 || (answer.problem != nil && strings.HasPrefix(answer.problem.Code, "RF-STAMP-")) {
-		c.stamps.note(c.table, offered, began.age())
+	if offered != "" || answer.status < 300 || strings.HasPrefix(answer.trouble().Code, "RF-STAMP-") {
+		c.stamps.note(table, offered, took)
 	}
-	return answer, nil
 }

@@ -10,7 +10,7 @@ import (
 
 // changeTable creates or drops a table. It returns false if the error has the code otherwise, unless an earlier attempt of this call caused that.
 func (c *Client) changeTable(ctx context.Context, name string, r request, otherwise string) (bool, error) {
-	r.path, r.repeatable = "/admin/v1/tables/"+url.PathEscape(name), true
+	r.path, r.changedTable, r.repeatable = "/admin/v1/tables/"+url.PathEscape(name), name, true
 	if err := c.meetMembers(ctx, &r); err != nil {
 		return false, err
 	}
@@ -30,10 +30,11 @@ func (c *Client) CreateTable(ctx context.Context, name string, settings map[stri
 	if err != nil {
 		return false, err
 	}
-	return c.changeTable(ctx, name, request{method: http.MethodPut, body: body, header: map[string]string{"If-None-Match": "*"}}, "RF-PRECONDITION-FAILED")
+	r := request{operation: "create_table", method: http.MethodPut, body: body, header: map[string]string{"If-None-Match": "*"}}
+	return c.changeTable(ctx, name, r, "RF-PRECONDITION-FAILED")
 }
 
 // DropTable drops a table with all its items, which needs the role admin. If there is none, dropped is false.
 func (c *Client) DropTable(ctx context.Context, name string) (dropped bool, err error) {
-	return c.changeTable(ctx, name, request{method: http.MethodDelete}, "RF-TABLE-NOT-FOUND")
+	return c.changeTable(ctx, name, request{operation: "drop_table", method: http.MethodDelete}, "RF-TABLE-NOT-FOUND")
 }

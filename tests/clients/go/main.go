@@ -142,20 +142,31 @@ func list(ctx context.Context, store *ringfort.Client, c call) (any, error) {
 	return object{"keys": keys, "cursor": page.Cursor}, nil
 }
 
+// batch returns the code of each operation.
+func batch(ctx context.Context, store *ringfort.Client, ops []ringfort.Op) ([]string, error) {
+	results, err := store.Batch(ctx, ops, nil)
+	codes := []string{}
+	for _, result := range results {
+		code, _ := codeOf(result.Err)
+		codes = append(codes, code)
+	}
+	return codes, err
+}
+
 // together makes N calls at once, and returns their results or codes.
 func together(ctx context.Context, store *ringfort.Client, c call) []any {
 	var all sync.WaitGroup
 	results := make([]any, c.N)
 	c.Call = c.Each
 	for i := range results {
-		all.Add(1)
-		go func(i int) {
-			defer all.Done()
+		all.Go(func() {
 			var err error
-			if results[i], err = perform(ctx, store, c); err != nil {
+			if results[i], err = perform(ctx, store, c); err != nil && errors.Is(err, ctx.Err()) {
+				results[i] = "deadline"
+			} else if err != nil {
 				results[i], _ = codeOf(err)
 			}
-		}(i)
+		})
 	}
 	all.Wait()
 	return results
@@ -196,13 +207,23 @@ func perform(ctx context.Context, store *ringfort.Client, c call) (any, error) {
 		change := func(old []byte) ([]byte, error) { return append(old, c.Value...), nil }
 		return textOf(store.Update(ctx, c.Key, change, &ringfort.UpdateOptions{Tries: c.Tries}))
 	case "batch":
-		results, err := store.Batch(ctx, []ringfort.Op{ringfort.PutOp(c.Key, []byte(c.Value), 0), ringfort.GetOp("none")}, nil)
-		var codes []string
-		for _, result := range results {
-			code, _ := codeOf(result.Err)
-			codes = append(codes, code)
+		return batch(ctx, store, []ringfort.Op{ringfort.PutOp(c.Key, []byte(c.Value), 0), ringfort.GetOp("none")})
+	case "puts":
+		var ops []ringfort.Op
+		for i := range c.N {
+			ops = append(ops, ringfort.PutOp(c.Prefix+strconv.Itoa(i), []byte(c.Value), 0))
 		}
-		return codes, err
+		return batch(ctx, store, ops)
+	case "merge_patch":
+		value, err := store.MergePatch(ctx, c.Key, c.JSON, nil)
+		return string(value), err
+	case "spans":
+		return spans.take(), nil
+	case "start_watches":
+		for i := range c.N {
+			go store.Watch(context.Background(), c.Prefix+strconv.Itoa(i), func(*ringfort.Item) error { return nil })
+		}
+		return nil, nil
 	case "items", "page":
 		return list(ctx, store, c)
 	case "watch", "watch_items":
@@ -226,7 +247,7 @@ func answer(store *ringfort.Client, c call) object {
 		ctx, cancel = context.WithTimeout(ctx, duration(*c.Deadline))
 		defer cancel()
 	}
-	_ = json.Unmarshal(c.JSON, &c.Value) // only put_json has other values than strings
+	_ = json.Unmarshal(c.JSON, &c.Value) // only put_json and merge_patch have other values than strings
 	result, err := perform(ctx, store, c)
 	if err == nil {
 		return object{"result": result}
@@ -244,15 +265,31 @@ func main() {
 		Token, CA, Table, Traceparent string
 		Tries                         int
 		Timeout                       float64
-		Route, Hedging                bool
-		Keys                          bool `json:"idempotency_keys"`
+		Route, Hedging, Trace         bool
+		TokenFile                     string `json:"token_file"`
+		TokenFrom                     string `json:"token_from"`
+		ClientCert                    string `json:"client_cert"`
+		ClientKey                     string `json:"client_key"`
+		MaxConnections                int    `json:"max_connections"`
+		Keys                          bool   `json:"idempotency_keys"`
 	}{Keys: true, Hedging: true}
 	if err := json.Unmarshal([]byte(os.Args[1]), &given); err != nil {
 		log.Fatal(err)
 	}
-	store, err := ringfort.New(ringfort.Config{URLs: given.URLs, Token: given.Token, CAFile: given.CA, Table: given.Table, Tries: given.Tries,
+	config := ringfort.Config{URLs: given.URLs, Token: given.Token, CAFile: given.CA, Table: given.Table, Tries: given.Tries,
 		Timeout: duration(given.Timeout), Route: given.Route, NoIdempotencyKeys: !given.Keys, NoHedging: !given.Hedging,
-		Traceparent: func(context.Context) string { return given.Traceparent }})
+		TokenFile: given.TokenFile, CertFile: given.ClientCert, KeyFile: given.ClientKey, MaxConnections: given.MaxConnections,
+		Traceparent: func(context.Context) string { return given.Traceparent }}
+	if given.TokenFrom != "" {
+		config.TokenFunc = func(context.Context) (string, error) {
+			token, err := os.ReadFile(given.TokenFrom)
+			return string(token), err
+		}
+	}
+	if given.Trace {
+		config.Tracer = &spans
+	}
+	store, err := ringfort.New(config)
 	for err == nil && input.Scan() {
 		var c call
 		if err := json.Unmarshal(input.Bytes(), &c); err != nil {
