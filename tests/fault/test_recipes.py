@@ -43,7 +43,7 @@ def killed_at(cluster, number, call):
 
     with Proxy(cluster) as proxy:
         proxy.rule = rule
-        code = f"import ringfort, runpy; runpy.run_path({FILE!r})['Shop'](ringfort.Client(**{options(cluster, urls=proxy.url)})).{call}"
+        code = f"import ringfort, runpy; runpy.run_path({FILE!r})['Shop'](ringfort.Client(**{options(cluster, urls=proxy.url, hedging=False)})).{call}"
         process = subprocess.Popen([sys.executable, "-c", code], cwd=ROOT / "clients/python")
         assert process.wait(120) == (-9 if len(writes) > number else 0)
     return writes[number] if len(writes) > number else None

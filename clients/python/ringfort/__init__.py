@@ -6,6 +6,7 @@ from ._messages import Conflict, DeadlineExceeded, Error, Item, Locked, LockLost
 from ._messages import Key as Key
 from ._messages import Value as Value
 from ._methods import Duration as Duration
+from ._methods import MergePatch as MergePatch
 from ._methods import Modify as Modify
 from ._methods import Patch as Patch
 from ._sync import Client

@@ -2,20 +2,20 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import math
-import ssl
 import sys
 import time
 from collections.abc import AsyncIterator, Iterable
 from typing import TYPE_CHECKING, Any
 
 from ._asyncio import AsyncPool
-from ._call import Call
 from ._feed import Change
 from ._http import Response
+from ._job import Job
 from ._lock import Lock
-from ._messages import Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
-from ._methods import NO_RESPONSE, Duration, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
+from ._messages import NO_RESPONSE, Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
+from ._methods import Duration, MergePatch, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
 
 if TYPE_CHECKING:
     from ._trio import TrioPool
@@ -32,8 +32,8 @@ def _is_in_trio() -> bool:
 class AsyncClient(_Methods):
     """The methods of `Client`, for asyncio and trio."""
 
-    def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
-        self._tls, self._asyncio_pool = tls, AsyncPool(tls, timeout)
+    def _make_pool(self) -> None:
+        self._asyncio_pool = AsyncPool(self._timeout, self._max_connections)
         self._trio_pool: TrioPool | None = None
 
     def _current_pool(self) -> AsyncPool | TrioPool:
@@ -41,7 +41,7 @@ class AsyncClient(_Methods):
             return self._asyncio_pool
         if self._trio_pool is None:
             from ._trio import TrioPool
-            self._trio_pool = TrioPool(self._tls, self._timeout)
+            self._trio_pool = TrioPool(self._timeout, self._max_connections)
         return self._trio_pool
 
     async def __aenter__(self) -> AsyncClient:
@@ -60,13 +60,24 @@ class AsyncClient(_Methods):
 
     async def _send(self, request: Request, deadline: float) -> Response:
         pool = self._current_pool()
-        call = Call(self, pool, request, deadline)
+        with Job(self, request, deadline) as job:
+            while job.is_queued():
+                await pool.wait_for_turn(job, job.deadline)
+            while not job.is_done and (call := job.start_call(pool, self._credentials.function and await self._ask_token(job))):
+                try:
+                    while (response := call.advance()) is None:
+                        await pool.wait(call.open, call.due)
+                finally:
+                    call.close()
+                job.end_call(call, response)
+            return job.response
+
+    async def _ask_token(self, job: Job) -> object:
         try:
-            while (response := call.advance()) is None:
-                await pool.wait(call.open, call.due)
-            return response
-        finally:
-            call.close()
+            token = self._credentials.function and self._credentials.function()
+            return await token if inspect.isawaitable(token) else token
+        except Exception as error:
+            raise job.token_error(error) from error
 
     async def _run(self, steps: Steps[T], deadline: float = math.inf) -> T:
         try:
@@ -126,6 +137,13 @@ class AsyncClient(_Methods):
                     if_exists: bool = False, deadline: Duration | None = None) -> bytes | None:
         """Updates the item atomically, and returns its new value, or None if it has none. See `Client.patch`."""
         return await self._run(self._apply(table, key, patch, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns), _deadline(deadline))
+
+    async def merge_patch(self, key: Key, document: MergePatch, *, ttl: Duration | None = None, new_ttl: Duration | None = None,
+                          if_version: str | None = None, returns: str = "new", table: str | None = None, idempotency_key: str | None = None,
+                          if_exists: bool = False, deadline: Duration | None = None) -> bytes | None:
+        """Merges a document into the item's JSON value atomically, or creates the item. See `Client.merge_patch`."""
+        steps = self._apply(table, key, document, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns, is_merge=True)
+        return await self._run(steps, _deadline(deadline))
 
     async def incr(self, key: Key, by: int = 1, *, path: str = "", min: int | None = None, max: int | None = None,
                    ttl: Duration | None = None, new_ttl: Duration | None = None, table: str | None = None,
@@ -214,8 +232,7 @@ class AsyncClient(_Methods):
             lock.check()
         finally:
             await pool.finish(self._run(lock._release(), _deadline(lock._release_s())))
-        if lock._is_lost:
-            raise lock._loss()
+        lock._check_release()
 
     async def create_table(self, name: str, *, deadline: Duration | None = None, **settings: Any) -> bool:
         """Creates a table. Returns False if it already exists. See `Client.create_table`."""

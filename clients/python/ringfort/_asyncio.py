@@ -5,12 +5,14 @@ import asyncio
 import contextlib
 import math
 import ssl
+import threading
 import time
 from collections.abc import Callable, Coroutine
 from typing import Any
 
 from ._http import ConnectError, Reader, Response, TransportError, Try, origin
-from ._pool import IDLE_S, STAGGER_S, BasePool, is_quiet
+from ._pool import IDLE_S, BasePool, is_quiet
+from ._queue import Place
 
 
 class _Connection(asyncio.Protocol):
@@ -18,16 +20,19 @@ class _Connection(asyncio.Protocol):
 
     _transport: asyncio.Transport
 
-    def __init__(self) -> None:
-        self.reader = Reader()
+    def __init__(self, tls: ssl.SSLContext) -> None:
+        self.reader, self.tls = Reader(), tls
         self._loop = asyncio.get_running_loop()
         self._waiter: Callable[[Response | TransportError], None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._timeout, self._due, self._timer_due = IDLE_S, math.inf, math.inf
-        self._open = False
+        self._open = self._is_abandoned = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport  # type: ignore[assignment]
+        if self._is_abandoned:
+            self._transport.abort()
+            return
         self._descriptor: int = transport.get_extra_info("socket").fileno()
         self._open = True
         self._allow(IDLE_S)
@@ -85,6 +90,12 @@ class _Connection(asyncio.Protocol):
         if waiter is not None:
             waiter(outcome)
 
+    def abandon(self) -> None:
+        """Closes a connection that its attempt no longer needs, now or when its handshake completes. Cancelling `create_connection` is not
+        enough: it may have finished already, or begin a TLS shutdown that a hung node never completes."""
+        self._is_abandoned = True
+        self.close()
+
     def interrupt(self) -> None:
         self._fail(TransportError("the client is closed"))
 
@@ -109,8 +120,8 @@ class AsyncPool(BasePool[_Connection]):
 
     sleep = staticmethod(asyncio.sleep)
 
-    def __init__(self, tls: ssl.SSLContext, timeout: float) -> None:
-        super().__init__(tls, timeout)
+    def __init__(self, timeout: float, idle_max: int) -> None:
+        super().__init__(timeout, idle_max)
         self._aside: dict[str, Try] = {}  # the latest background attempt for each URL
 
     def spawn(self, work: Callable[[], Coroutine[Any, Any, None]]) -> Callable[[], object]:
@@ -129,6 +140,22 @@ class AsyncPool(BasePool[_Connection]):
         if cancellation:
             raise cancellation
 
+    async def wait_for_turn(self, place: Place, until: float) -> None:
+        """Waits until the queue admits the request, or until the time `until`."""
+        def wake() -> None:
+            with contextlib.suppress(RuntimeError):  # the event loop has ended
+                woken.set() if threading.get_ident() == thread else loop.call_soon_threadsafe(woken.set)
+
+        woken, loop, thread = asyncio.Event(), asyncio.get_running_loop(), threading.get_ident()
+        place.wake = wake
+        timer = loop.call_later(until - time.monotonic(), woken.set) if until < math.inf else None
+        try:
+            if not place.is_admitted:
+                await woken.wait()
+        finally:
+            if timer:
+                timer.cancel()
+
     async def wait(self, tries: list[Try], until: float) -> None:
         """Waits until one of the attempts has ended, or until the time `until`."""
         if any(one.outcome for one in tries):
@@ -142,23 +169,25 @@ class AsyncPool(BasePool[_Connection]):
         finally:
             timer.cancel()
 
-    async def _connect(self, url: str, timeout: float) -> _Connection:
-        node, loop = origin(url), asyncio.get_running_loop()
-        racing = {"happy_eyeballs_delay": STAGGER_S} if isinstance(loop, asyncio.BaseEventLoop) else {}  # uvloop does not have it
-        task = loop.create_task(loop.create_connection(_Connection, node.host, node.port, ssl=self._tls if node.tls else None,
-                                                       **racing))  # type: ignore[call-overload]
+    async def _connect(self, one: Try) -> _Connection:
+        url, node, loop = one.url, origin(one.url), asyncio.get_running_loop()
+        connection = _Connection(one.tls)
+        task = loop.create_task(loop.create_connection(lambda: connection, node.address, node.port, ssl=one.tls if node.tls else None,
+                                                       server_hostname=node.tls_name if node.tls else None))
         task.add_done_callback(lambda done: done.cancelled() or done.exception())  # after a cancellation, nobody else reads the error
         try:
-            waits = self._connect_waits(url, timeout)
+            waits = self._connect_waits(url, one.timeout)
             while not task.done():
                 await asyncio.wait([task], timeout=next(waits))
-            connection: _Connection = task.result()[1]
+            task.result()
             self._opened[url] += 1
             return connection
-        except OSError as error:
-            raise ConnectError(error) from error
-        finally:
+        except BaseException as error:
+            connection.abandon()
             task.cancel()
+            if isinstance(error, OSError):
+                raise ConnectError(error) from error
+            raise
 
     def _ask(self, connection: _Connection, one: Try, request: bytes) -> None:
         def end(outcome: Response | TransportError) -> None:
@@ -175,11 +204,11 @@ class AsyncPool(BasePool[_Connection]):
     def start(self, one: Try, request: bytes) -> None:
         async def connect() -> None:
             try:
-                self._ask(await self._connect(one.url, one.timeout), one, request)
+                self._ask(await self._connect(one), one, request)
             except Exception as error:  # any error must end the attempt, or the caller would wait forever
                 _end_try(one, error if isinstance(error, TransportError) else TransportError(repr(error)))
 
-        if connection := self._take(one.url):
+        if connection := self._take(one):
             self._ask(connection, one, request)
         else:
             one.cancel = self.spawn(connect)

@@ -7,6 +7,7 @@ import base64
 import dataclasses
 import functools
 import json
+import ssl
 import time
 import urllib.parse
 from collections.abc import Callable
@@ -15,6 +16,7 @@ from typing import Any, NamedTuple
 import httptools
 
 HEAD_MAX = 1 << 20  # size limit of a response's headers
+UNAVAILABLE = (502, 503, 504)  # the connection is closed after these, since a load balancer may lead a new one to a better node
 
 
 class TransportError(Exception):
@@ -33,6 +35,12 @@ class Origin(NamedTuple):
     port: int
     path: str
     headers: dict[str, str]
+    address: str  # the IP address to connect to; see _names.py
+
+    @property
+    def tls_name(self) -> str:
+        """The name for SNI and for verifying the certificate, neither of which has the final dot of an absolute DNS name."""
+        return self.host.removesuffix(".")
 
 
 @functools.lru_cache(maxsize=4096)
@@ -43,7 +51,8 @@ def origin(url: str) -> Origin:
     if parts.username or parts.password:  # for a proxy in front of the nodes
         user = urllib.parse.unquote_to_bytes(f"{parts.username}:{parts.password or ''}")
         headers["Authorization"] = f"Basic {base64.b64encode(user).decode()}"
-    return Origin(tls, host, parts.port or (443 if tls else 80), urllib.parse.quote(parts.path, safe="/%:@!$&'()*+,;="), headers)
+    path = urllib.parse.quote(parts.path, safe="/%:@!$&'()*+,;=")
+    return Origin(tls, host, parts.port or (443 if tls else 80), path, headers, parts.fragment or host)
 
 
 def _quote(value: Any) -> str:
@@ -61,7 +70,8 @@ def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, 
     content = b""
     if body is not None:
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
-        headers.update({"Content-Type": "application/json", "Content-Length": str(len(content))})
+        headers.setdefault("Content-Type", "application/json")
+        headers["Content-Length"] = str(len(content))
     query = "&".join([f"{name}={_quote(value)}" for name, value in params.items()])
     lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
     return f"{method} {node.path}{path}{'?' if query else ''}{query} HTTP/1.1\r\n{lines}\r\n".encode() + content
@@ -75,6 +85,7 @@ class Response:
     in_doubt: bool = False  # another attempt of the request may have been applied
     url: str = ""  # of the node that responded
     body: dict[str, Any] = dataclasses.field(default_factory=dict)  # see `judge`
+    took_s: float = 0  # for all attempts, without the time in the queue
 
     def header(self, name: str) -> str:
         """The value, or "" if there is no such header."""
@@ -135,7 +146,7 @@ class Reader:
     def on_message_complete(self) -> None:
         if self._status >= 200 and self._response is None:  # ignore interim and unsolicited responses
             self._response = Response(self._status, self._headers, b"".join(self._parts))
-            self.reusable = self._parser.should_keep_alive()
+            self.reusable = self._parser.should_keep_alive() and self._status not in UNAVAILABLE
         self._reset()
 
 
@@ -144,11 +155,12 @@ class Try:
 
     outcome: Response | TransportError | None = None  # set when the attempt has ended
     reader: Reader | None = None  # the reader of its connection, once it has one
+    needs_new_connection = False
     work: Any = None  # this attribute and the next are managed by the pool
     wait: Any = None
 
-    def __init__(self, url: str, timeout: float, before_sending: Callable[[Try], None] = lambda _: None) -> None:
-        self.url, self.timeout, self.before_sending, self.began = url, timeout, before_sending, time.monotonic()
+    def __init__(self, url: str, tls: ssl.SSLContext, timeout: float, before_sending: Callable[[Try], None] = lambda _: None) -> None:
+        self.url, self.tls, self.timeout, self.before_sending, self.began = url, tls, timeout, before_sending, time.monotonic()
         self.cancel: Callable[[], object] = lambda: None
 
     @property

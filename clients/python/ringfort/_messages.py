@@ -7,7 +7,7 @@ import dataclasses
 import json
 import math
 import re
-from collections.abc import Generator, Hashable, Sequence
+from collections.abc import Callable, Generator, Hashable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from ._http import Response
@@ -17,7 +17,9 @@ Value = str | bytes | bytearray | memoryview  # text is stored as UTF-8
 T = TypeVar("T")
 type Steps[T] = Generator[Request | Pause, Response, T]  # the I/O that a method needs; `Client` and `AsyncClient` perform it
 # For each route, by the end of its path: a node's successful response has one of these members.
-MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "changes": ("changes",), "ring": ("nodes",)}
+MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "changes": ("changes",), "ring": ("nodes",),
+         "probe": ("node",)}
+NO_RESPONSE = Response(0, {}, b"")  # what a generator receives after yielding a Pause, or a request that became obsolete
 
 
 class Pause(NamedTuple):
@@ -126,7 +128,8 @@ class Request:
     params: dict[str, Any] = dataclasses.field(default_factory=dict)
     json: Any = None
     headers: dict[str, str] = dataclasses.field(default_factory=dict)
-    table: str = ""
+    table: str = ""  # the table that decides where it may go
+    tables: Sequence[str] = ()  # all tables that it names
     key: Key = ""  # the key, or the lowest key of a listing
     nodes: list[str] = dataclasses.field(default_factory=list)  # URLs that are tried first
     replicas: Sequence[str] = ()  # names of the nodes that should have the key
@@ -137,6 +140,8 @@ class Request:
     goes_alone: bool = False  # its attempts must not overlap
     is_long: bool = False  # it may be slow even on a healthy node
     is_of_feed: bool = False  # a change feed request: read-only, although it is a POST
+    skips_queue: bool = False  # it does not count towards max_connections, and neither do long polls
+    is_obsolete: Callable[[], bool] | None = None  # if this is true after the wait in the queue, the request is not sent
     deadline: float = math.inf  # on the monotonic clock; applies in addition to the call's deadline
     timeout: float = math.inf  # a shorter timeout for each attempt; default: the client's
 
@@ -224,6 +229,12 @@ def _error(response: Response, status: int, problem: dict[str, Any]) -> Error:
     if response.in_doubt and problem.get("write_outcome", "not_applied" if problem is response.body else None) == "not_applied":
         problem = {**problem, "write_outcome": "unknown"}
     return (Conflict if status == 412 and "code" in problem else Refused if problem.get("code") == "RF-UPDATE-REFUSED" else Error)(status, problem)
+
+
+def no_response(kind: type[Error], request: Request, detail: str, in_doubt: bool = False) -> Error:
+    """Returns the error for a request to which no node has responded."""
+    outcome = "unknown" if request.is_write and in_doubt else "not_applied" if request.is_write or request.prepares_write else None
+    return kind(0, _some(detail=detail, write_outcome=outcome))
 
 
 def _checked(response: Response) -> dict[str, Any]:

@@ -4,28 +4,33 @@ from __future__ import annotations
 
 import dataclasses
 import datetime
+import functools
 import json
 import math
 import random
-import ssl
 import time
 import urllib.parse
 import uuid
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ._access import Path, authorization, tls_context, url_list
-from ._clock import Moment
+from ._access import url_list
+from ._credentials import Credentials, Path, TokenFunction
 from ._feed import Feed
 from ._http import Response, encode
 from ._lock import Lock
 from ._messages import Conflict, DeadlineExceeded, Error, Item, Key, Page, Pause, Request, Steps, Value, _base64, _bytes, _checked, _error, _item, _key, _some
 from ._nodes import Nodes
+from ._queue import Queue
 from ._routes import Routes
 from ._stamps import Stamps, may_fall_back, may_stamp
 
+if TYPE_CHECKING:
+    from ._tracing import Trace
+
 Duration = float | datetime.timedelta  # a number means seconds
 Patch = Sequence[dict[str, Any]] | Value
+MergePatch = dict[str, Any] | Value
 Modify = Callable[[bytes | None], Value]
 
 PAGE_MAX = 1000  # most items in one page
@@ -35,7 +40,6 @@ GRACE_S = 2  # extra time for the response to the last request of a watch
 UPDATE_PAUSE_S = (0.004, 0.25)  # the initial and maximum backoff between attempts of `update`
 BATCH_SHORT = 16  # a batch of up to this size takes about as long as one operation
 DELETES_MAX = 250  # deletes in one batch of `delete_prefix`
-NO_RESPONSE = Response(0, {}, b"")  # what a generator receives after yielding a Pause
 
 
 def _seconds(duration: Duration) -> float:
@@ -129,23 +133,25 @@ class _Methods:
         """A delete for `batch`, with the arguments of `delete`."""
         return {"op": "delete", **_key(key), **_some(context=context, w=w, table=table)}
 
-    def __init__(self, urls: str | Sequence[str] | None = None, token: str | None = None, ca: Path | None = None,
+    def __init__(self, urls: str | Sequence[str] | None = None, token: str | TokenFunction | None = None, ca: Path | None = None,
                  table: str = "default", tries: int = 5, timeout: Duration = 10, route: bool = False, *,
                  token_file: Path | None = None, client_cert: Path | None = None, client_key: Path | None = None,
                  idempotency_keys: bool = True, stamps: bool = True, traceparent: str | Callable[[], str | None] | None = None,
-                 hedging: bool = True) -> None:
+                 hedging: bool = True, max_connections: int = 64, tracer: Any = None) -> None:
         """Prepares a client. It connects with its first request.
 
         Args:
             urls: Nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL and $RINGFORT_URLS, or https://127.0.0.1:7443.
+                Each address of a DNS name counts as a node.
             token: The bearer token. Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none.
+                It may be a function, which is called for each request and so should cache its result. For `AsyncClient` it may be async.
             ca: File with the cluster's CA certificate. Default: $RINGFORT_CA, or the system's CAs.
             table: The default table, for calls that name none.
             tries: The maximum number of attempts of a request.
             timeout: Limits each attempt. The `deadline` of a call limits all of them together.
-            route: Token-aware routing: send requests to the key's replicas, at the addresses that the cluster advertises. `urls` are then used at the
-                start, and when those addresses fail.
-            token_file: A file with the token, instead of `token`.
+            route: Also send requests to replicas that are not among `urls`, at the addresses that the cluster advertises. By default, the client
+                prefers a replica of the key only among `urls`.
+            token_file: A file with the token, instead of `token`. Like the certificate files, it is read again when it changes.
             client_cert: File with a client certificate that grants a role. Default: $RINGFORT_CLIENT_CERT, unless another credential is given.
             client_key: File with its private key, unless that is in the same file. Default: $RINGFORT_CLIENT_KEY.
             idempotency_keys: With False, a write that may have been applied raises `Error` instead of being retried.
@@ -154,29 +160,37 @@ class _Methods:
             traceparent: The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id
                 into their errors and logs.
             hedging: With False, a call waits for a slow node until the `timeout`, instead of sending a hedged request to a second one.
+            max_connections: The maximum number of requests in flight. Others wait in order, until their `deadline`. Watches, change feeds and
+                the renewals and releases of locks do not count.
+            tracer: An OpenTelemetry `Tracer`, which gets a span for each request and each attempt.
         """
         if not isinstance(tries, int) or tries < 1:
             raise ValueError("tries is a whole number from 1 on")
         if not isinstance(_seconds(timeout), (int, float)) or not _seconds(timeout) > 0:
             raise ValueError("timeout is a number of seconds above 0, or a timedelta")
-        self._nodes = Nodes()
+        if not isinstance(max_connections, int) or max_connections < 1:
+            raise ValueError("max_connections is a whole number from 1 on")
+        self._nodes, self._queue, self._max_connections = Nodes(), Queue(max_connections), max_connections
         self._routes = Routes(url_list(urls), route, self._nodes)
         self._table, self._tries, self._timeout = table, tries, min(_seconds(timeout), TIMEOUT_MAX_S)
         self._keyed, self._stamped, self._stamps = idempotency_keys, stamps, Stamps()
         self._traceparent = traceparent
         self._hedging, self._closed = hedging, False
-        from_environment = token is None and token_file is None and client_cert is None
-        self._connect(tls_context(ca, client_cert, client_key, from_environment), self._timeout)
-        self._headers = authorization(token, token_file, from_environment)
+        self._credentials = Credentials(token, token_file, ca, client_cert, client_key)
+        self._start_trace: Callable[[Request], Trace] | None = None
+        if tracer is not None:
+            from . import _tracing
+            self._start_trace = functools.partial(_tracing.Trace, tracer)
+        self._make_pool()
 
-    def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
+    def _make_pool(self) -> None:
         raise NotImplementedError
 
     # ---- Requests
 
-    def _encode(self, url: str, request: Request) -> bytes:
-        traceparent = self._traceparent() if callable(self._traceparent) else self._traceparent
-        headers = {**self._headers, **request.headers}
+    def _encode(self, url: str, request: Request, token: str, traceparent: str = "") -> bytes:
+        traceparent = (self._traceparent() if callable(self._traceparent) else self._traceparent) or traceparent
+        headers = {"Authorization": f"Bearer {token}", **request.headers} if token else {**request.headers}
         if traceparent:
             headers["traceparent"] = traceparent
         return encode(url, request.method, request.path, request.params, request.json, headers)
@@ -185,16 +199,12 @@ class _Methods:
         return self._table if table is None else table
 
     def _of_tables(self, tables: list[str], request: Request) -> Steps[Response]:
-        """Sends a request about items. All its attempts share one client timestamp, and its response provides the time for the next one."""
+        """Sends a request about items. Its response provides the time for the next client timestamp."""
         yield from self._routes.prepare(request, tables)
-        stamp = self._stamps.next(tables) if request.may_stamp and self._stamped else 0
-        if stamp:
-            request = dataclasses.replace(request, headers={**request.headers, "Ringfort-Stamp": str(stamp)})
-        began = Moment()
         response = yield request
         offered = response.header("Ringfort-Time")
         if offered or response.status_code < 300 or str(response.body.get("code")).startswith("RF-STAMP-"):
-            self._stamps.note(tables, offered, began.age())
+            self._stamps.note(tables, offered, response.took_s)
         self._routes.check(request, response)
         return response
 
@@ -266,20 +276,21 @@ class _Methods:
             bound = min(2 * bound, most)
 
     def _patch(self, table: str | None, key: Key, body: bytes, condition: dict[str, str], own_key: str | None,
-               **params: Any) -> Steps[bytes | None]:
+               is_merge: bool = False, **params: Any) -> Steps[bytes | None]:
+        headers = {**condition, "Content-Type": "application/merge-patch+json"} if is_merge else condition
         table = self._table_or_default(table)
-        request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, condition,
+        request = Request("PATCH", "/api/v1/item", {**_key(key), "table": table, **_some(**params)}, body, headers,
                           is_repeatable=not body and not condition, goes_alone=True)
         response = yield from self._agree(table, key, request, _idempotency(self._keyed, own_key))
         _checked(response)
         return None if response.status_code == 204 else response.content
 
-    def _apply(self, table: str | None, key: Key, patch: Patch, ttl: Duration | None, new_ttl: Duration | None,
-               condition: dict[str, str], own_key: str | None, returns: str | None = None) -> Steps[bytes | None]:
+    def _apply(self, table: str | None, key: Key, patch: Patch | MergePatch, ttl: Duration | None, new_ttl: Duration | None,
+               condition: dict[str, str], own_key: str | None, returns: str | None = None, is_merge: bool = False) -> Steps[bytes | None]:
         body = _bytes(patch) if isinstance(patch, (str, bytes, bytearray, memoryview)) else json.dumps(patch, allow_nan=False).encode()
         if not body:
             raise ValueError("the patch is empty; touch() changes only the expiry")
-        return (yield from self._patch(table, key, body, condition, own_key, ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
+        return (yield from self._patch(table, key, body, condition, own_key, is_merge, ttl=_ttl(ttl), new_ttl=_ttl(new_ttl), **{"return": returns}))
 
     def _incr(self, table: str | None, key: Key, operation: dict[str, Any], ttl: Duration | None,
               new_ttl: Duration | None, own_key: str | None) -> Steps[int]:
@@ -311,6 +322,8 @@ class _Methods:
     def _batch(self, table: str | None, operations: Iterable[dict[str, Any]], consistency: str | None,
                own_key: str | None) -> Steps[list[Item | Error]]:
         table, listed = self._table_or_default(table), list(operations)
+        if not listed:
+            return []
         keyed = _idempotency(self._keyed, own_key, *listed)
         request = Request("POST", "/api/v1/batch", json={"operations": listed, "table": table, **_some(consistency=consistency)},
                           headers=keyed, may_stamp=bool(keyed) and own_key is None and may_stamp(listed, table), is_long=len(listed) > BATCH_SHORT)
@@ -318,6 +331,7 @@ class _Methods:
         results: list[Item | Error]
         results = [_item({**operation, **one["body"]}) if one["status"] < 400 else _error(response, one["status"], one["body"])
                    for operation, one in zip(listed, _checked(response)["results"], strict=False)]
+        # The second batch moves operations to other positions, which makes them different writes. That is safe only because they took no effect.
         passed = [i for i, one in enumerate(results) if isinstance(one, Error) and may_fall_back(one.problem, response.in_doubt)]
         if passed and request.may_stamp:
             try:

@@ -60,6 +60,7 @@ class Node:
     region: str | None = None
     failed: float = -math.inf  # the time of its last failure, while it is avoided
     is_silent: bool = False  # avoided for not responding, so calls that wait for it should move on
+    is_unreachable: bool = False  # avoided because no connection could be made
     returned: float = -math.inf
     rest_s: float = PROBE_S  # the wait from its failure to the first probe
     lenience: float = 1.0
@@ -78,19 +79,25 @@ class Nodes:
         """Returns the first URL that is not avoided, or else the one whose last failure is oldest."""
         return min(urls, key=lambda url: self.of[url].failed) if self.avoided else urls[0]
 
-    def avoid(self, url: str, is_silent: bool) -> None:
+    def avoid(self, url: str, is_silent: bool, is_unreachable: bool = False) -> None:
         node, now = self.of[url], time.monotonic()
         if url not in self.avoided:
             node.rest_s = min(2 * node.rest_s, RELAPSE_S) if now - node.returned < RELAPSE_S else PROBE_S
             node.probe_due, node.lenience = now + node.rest_s, 1.0
             self.avoided.add(url)
-        node.failed, node.is_silent = now, is_silent
+        node.failed, node.is_silent, node.is_unreachable = now, is_silent, is_unreachable
 
     def welcome(self, url: str) -> None:
         if url in self.avoided:
             self.avoided.discard(url)
             node = self.of[url]
             node.failed, node.is_silent, node.returned, node.probe_due = -math.inf, False, time.monotonic(), -math.inf
+            node.is_unreachable = False
+
+    def forget(self, url: str) -> None:
+        """Drops the state of an address that its name no longer has."""
+        self.avoided.discard(url)
+        self.of.pop(url, None)
 
     def begin_probe(self, url: str) -> bool:
         """Registers a new probe. Returns False if it is too early for one."""

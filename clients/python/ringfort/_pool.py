@@ -1,7 +1,7 @@
 """The base of the connection pools for threads, asyncio and trio. A pool sends a request once, and only the client decides whether to retry.
 
 Each running request has its own connection, so that a long poll blocks no other. Idle connections are kept on a stack for each
-URL, so taking one is O(1), and those left over from a burst age out at the bottom."""
+address, so taking one is O(1), and those left over from a burst age out at the bottom."""
 from __future__ import annotations
 
 import collections
@@ -19,7 +19,6 @@ from ._http import ConnectError, Reader, Try
 IDLE_S = 5.0  # shorter than in nodes and proxies, since a write that raced with their close would have an unknown outcome
 CONNECT_S = 3.0  # pending connections to a node are abandoned if none succeeds for this long
 CONNECT_CHECKS = 6  # progress checks within CONNECT_S
-STAGGER_S = 0.25  # wait at one address of a name before the next is tried concurrently (RFC 8305)
 
 
 def is_quiet(descriptor: int) -> bool:
@@ -33,6 +32,7 @@ def is_quiet(descriptor: int) -> bool:
 
 class Connection(Protocol):
     reader: Reader
+    tls: ssl.SSLContext
 
     def is_usable(self) -> bool: ...
     def interrupt(self) -> None: ...
@@ -42,8 +42,8 @@ class Connection(Protocol):
 class BasePool[C: Connection]:
     """The pool has no lock, because a fork could copy it while it is held. A connection belongs to whoever pops it."""
 
-    def __init__(self, tls: ssl.SSLContext, timeout: float) -> None:
-        self._tls, self._timeout, self._connect_timeout = tls, timeout, min(timeout, CONNECT_S)
+    def __init__(self, timeout: float, idle_max: int) -> None:
+        self._idle_max, self._timeout, self._connect_timeout = idle_max, timeout, min(timeout, CONNECT_S)
         self._opened: collections.Counter[str] = collections.Counter()  # connections so far, by URL
         self._idle: dict[str, collections.deque[tuple[Moment, C]]] = collections.defaultdict(collections.deque)  # with the start of idleness
         self._busy: set[C] = set()
@@ -65,14 +65,23 @@ class BasePool[C: Connection]:
                 while idle[0][0].age() >= older_than:
                     idle.popleft()[1].close()
 
+    def discard(self, url: str) -> None:
+        """Closes the idle connections to an address that has failed. Behind a load balancer, they may all lead to the same bad node."""
+        with contextlib.suppress(IndexError):
+            while True:
+                self._idle[url].pop()[1].close()
+
     def _leave_parent(self) -> None:
         if self._pid != os.getpid():
             self._close_idle(0)
             self._busy, self._pid = set(), os.getpid()
 
-    def _take(self, url: str) -> C | None:
+    def _take(self, one: Try) -> C | None:
+        """Returns an idle connection for the attempt, if it may use one. Connections that were made with other certificates are closed."""
         self._leave_parent()
-        now, idle = time.monotonic(), self._idle[url]
+        if one.needs_new_connection:
+            return None
+        now, idle = time.monotonic(), self._idle[one.url]
         if now >= self._sweep_due:
             self._sweep_due = now + 1
             self._close_idle(IDLE_S)
@@ -81,7 +90,7 @@ class BasePool[C: Connection]:
                 since, connection = idle.pop()
             except IndexError:
                 return None
-            if since.age() < IDLE_S and connection.is_usable():
+            if since.age() < IDLE_S and connection.tls is one.tls and connection.is_usable():
                 return connection
             connection.close()
 
@@ -94,9 +103,11 @@ class BasePool[C: Connection]:
         one.reader = connection.reader
 
     def _end(self, url: str, connection: C) -> None:
+        """Keeps or closes a connection after its attempt. Each address may keep one beyond the limit, or a small limit would cost a handshake per call."""
         self._busy.discard(connection)
-        if connection.reader.reusable and not self._closed:
-            self._idle[url].append((Moment(), connection))
+        idle = self._idle[url]
+        if connection.reader.reusable and not self._closed and (not idle or sum(map(len, list(self._idle.values()))) < self._idle_max):
+            idle.append((Moment(), connection))
         else:
             connection.close()
 

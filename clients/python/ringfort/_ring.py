@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import bisect
-from typing import Any, Sequence
+from typing import Any, NamedTuple
 
 _MASK = (1 << 64) - 1
 _PRIME1, _PRIME2, _PRIME3 = 0x9E3779B185EBCA87, 0xC2B2AE3D27D4EB4F, 0x165667B19E3779F9
@@ -78,22 +78,30 @@ def group(key: bytes, delimiter: bytes, parts: int) -> bytes:
     return delimiter.join(key.split(delimiter, parts)[:parts])
 
 
+class Replicas(NamedTuple):
+    names: tuple[str, ...]
+    clients: tuple[str, ...]  # the client addresses of those that are alive and in the region of the node that gave the ring
+
+
 class Ring:
     """@param body of `GET /api/v1/ring?table=NAME`"""
 
     def __init__(self, body: dict[str, Any]) -> None:
         self._seed = int(body["hash_seed"], 16)
         self._tokens = [int(one[0], 16) for one in body["tokens"]]
-        self._replicas: list[list[int]] = body["replicas"]
-        self._nodes: list[dict[str, Any]] = body["nodes"]
-        self._region = body.get("region")
         self._groups: dict[str, Any] = body.get("key_groups", {})
+        nodes, region = body["nodes"], body.get("region")
+        distinct = {numbers: Replicas(tuple(nodes[i]["name"] for i in numbers),
+                                      tuple(nodes[i]["client"] for i in numbers if nodes[i]["alive"] and nodes[i].get("region") == region))
+                    for numbers in set(map(tuple, body["replicas"]))}
+        self._replicas = [distinct[tuple(numbers)] for numbers in body["replicas"]]
+        # The client addresses of the nodes that are a live replica of every key.
+        self.universal: set[str] = set.intersection(*(set(one.clients) for one in distinct.values())) if distinct else set()
 
-    def nodes(self, key: bytes) -> Sequence[dict[str, Any]]:
-        """The nodes that have the key, in the region of the node that gave the ring: `name`, `client` (an address) and more."""
+    def replicas(self, key: bytes) -> Replicas:
+        """Returns the replicas of a key, or none if the key is too long to hash."""
         if self._groups:
             key = group(key, self._groups["delimiter"].encode(), self._groups["parts"])
         if len(key) > HASHED or not self._tokens:
-            return ()
-        at = bisect.bisect_right(self._tokens, token(key, self._seed)) % len(self._tokens)
-        return [self._nodes[number] for number in self._replicas[at] if self._nodes[number].get("region") == self._region]
+            return Replicas((), ())
+        return self._replicas[bisect.bisect_right(self._tokens, token(key, self._seed)) % len(self._tokens)]

@@ -3,7 +3,6 @@ generator that yields what it waits for, and receives the sockets that are ready
 from __future__ import annotations
 
 import contextlib
-import errno
 import math
 import os
 import select
@@ -16,7 +15,8 @@ from typing import Any, NamedTuple
 
 from ._http import ConnectError, Reader, Response, TransportError, Try, origin
 from ._messages import T
-from ._pool import STAGGER_S, BasePool, is_quiet
+from ._pool import IDLE_S, BasePool, is_quiet
+from ._queue import Place
 
 
 class Wait(NamedTuple):
@@ -48,69 +48,28 @@ def ready_within(waits: list[Wait], seconds: float) -> set[int]:
     return {descriptor for descriptor, _ in poll.poll(seconds * 1000)}
 
 
-def _resolve(host: str, port: int, timeout: float) -> Waits[list[Any]]:
-    """Resolves a host. The system's resolver blocks, so a DNS name is resolved in a thread."""
-    with contextlib.suppress(socket.gaierror):
-        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
-    found: list[Any] = []
-    ours, theirs = socket.socketpair()
-
-    def look_up() -> None:
-        try:
-            found.append(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
-        except OSError as error:
-            found.append(error)
-        with theirs, contextlib.suppress(OSError):
-            theirs.shutdown(socket.SHUT_WR)  # closing is not enough after a fork
-
-    with ours:
-        try:
-            threading.Thread(target=look_up, name="ringfort-resolver", daemon=True).start()
-        except RuntimeError:  # the interpreter is shutting down
-            look_up()
-        if not (yield Wait([ours], False, time.monotonic() + timeout)):
-            raise TimeoutError("the look-up of the name has timed out")
-    if isinstance(found[0], OSError):
-        raise found[0]
-    return list(found[0])
-
-
-def _dial(untried: list[Any], timeout: float) -> Waits[socket.socket]:
-    """Connects like `socket.create_connection`, but without waiting the whole timeout at an unresponsive address before trying the next."""
-    code = errno.ETIMEDOUT
-    attempts: list[socket.socket] = []
-    with contextlib.ExitStack() as losers:
-        while untried or attempts:
-            if untried:
-                family, kind, protocol, _, address = untried.pop(0)
-                try:
-                    attempt = losers.enter_context(socket.socket(family, kind, protocol))
-                    attempt.setblocking(False)
-                    with contextlib.suppress(BlockingIOError):
-                        attempt.connect(address)
-                except OSError as failure:
-                    code = failure.errno or code
-                    continue
-                attempts.append(attempt)
-            ended = yield Wait(attempts, True, time.monotonic() + (STAGGER_S if untried else timeout))
-            if not ended and not untried:
-                raise TimeoutError("timed out")
-            for attempt in ended:
-                attempts.remove(attempt)
-                code = attempt.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-                if code == 0:
-                    winner = socket.socket(attempt.family, attempt.type, attempt.proto, attempt.detach())
-                    winner.setblocking(False)
-                    return winner
-    raise OSError(code, os.strerror(code))
+def _dial(address: str, port: int, timeout: float) -> Waits[socket.socket]:
+    """Connects to an IP address."""
+    family, kind, protocol, _, target = socket.getaddrinfo(address, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)[0]
+    with socket.socket(family, kind, protocol) as attempt:
+        attempt.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            attempt.connect(target)
+        if not (yield Wait([attempt], True, time.monotonic() + timeout)):
+            raise TimeoutError("timed out")
+        if code := attempt.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+            raise OSError(code, os.strerror(code))
+        connected = socket.socket(family, kind, protocol, attempt.detach())
+    connected.setblocking(False)
+    return connected
 
 
 class _Connection:
     def __init__(self, connected: socket.socket, url: str, tls: ssl.SSLContext) -> None:
         node = origin(url)
-        self.reader = Reader()
+        self.reader, self.tls = Reader(), tls
         connected.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._socket = tls.wrap_socket(connected, server_hostname=node.host, do_handshake_on_connect=False) if node.tls else connected
+        self._socket = tls.wrap_socket(connected, server_hostname=node.tls_name, do_handshake_on_connect=False) if node.tls else connected
 
     def is_usable(self) -> bool:
         return is_quiet(self._socket.fileno())
@@ -187,10 +146,11 @@ def resume_all(tries: list[Try], descriptors: set[int]) -> None:
 
 
 class SocketPool(BasePool[_Connection]):
-    def _connect(self, url: str, timeout: float) -> Waits[_Connection]:
-        node, waits = origin(url), self._connect_waits(url, timeout)
-        addresses = yield from _resolve(node.host, node.port, self._timeout)
-        connection = _Connection((yield from _dial(addresses, min(timeout, self._connect_timeout))), url, self._tls)
+    _sweeper_pid = 0  # the process in which a thread is waiting to close idle connections
+
+    def _connect(self, one: Try) -> Waits[_Connection]:
+        url, node, waits = one.url, origin(one.url), self._connect_waits(one.url, one.timeout)
+        connection = _Connection((yield from _dial(node.address, node.port, min(one.timeout, self._connect_timeout))), url, one.tls)
         try:
             while not (yield from connection.handshake(next(waits))):
                 pass
@@ -203,7 +163,7 @@ class SocketPool(BasePool[_Connection]):
     def send(self, url: str, request: bytes, one: Try) -> Waits[Response]:
         """Performs one attempt. Raises TransportError on failure, including silence for the attempt's `timeout`."""
         try:
-            connection = self._take(url) or (yield from self._connect(url, one.timeout))
+            connection = self._take(one) or (yield from self._connect(one))
         except OSError as error:
             raise ConnectError(error) from error
         try:
@@ -213,6 +173,24 @@ class SocketPool(BasePool[_Connection]):
             raise TransportError(error) from error
         finally:
             self._end(url, connection)
+            if self._sweeper_pid != self._pid:
+                self._start_sweeper()
+
+    def _start_sweeper(self) -> None:
+        self._sweeper_pid = self._pid
+        try:
+            threading.Thread(target=self._sweep, name="ringfort-idle", daemon=True).start()
+        except RuntimeError:  # the interpreter is shutting down, or cannot start more threads
+            self._sweeper_pid = 0
+
+    def _sweep(self) -> None:
+        """Closes idle connections even if no further call is made. The thread ends when the pool has no connections."""
+        while not self._closed and (self._busy or any(list(self._idle.values()))):
+            time.sleep(IDLE_S / 5)
+            self._close_idle(IDLE_S)
+        self._sweeper_pid = 0
+        if not self._closed and any(list(self._idle.values())):  # one was returned just now
+            self._start_sweeper()
 
     def start(self, one: Try, request: bytes) -> None:
         one.work = self.send(one.url, request, one)
@@ -228,6 +206,13 @@ class Pool(SocketPool):
 
         with contextlib.suppress(RuntimeError):  # the interpreter is shutting down, or cannot start more threads
             threading.Thread(target=run, name="ringfort-probe", daemon=True).start()
+
+    def wait_for_turn(self, place: Place, until: float) -> None:
+        """Waits until the queue admits the request, or until the time `until`."""
+        woken = threading.Event()
+        place.wake = woken.set
+        if not place.is_admitted:
+            woken.wait(min(until - time.monotonic(), threading.TIMEOUT_MAX))
 
     def wait(self, tries: list[Try], until: float) -> None:
         """Drives the attempts until one of them has ended, or until the time `until`."""

@@ -2,19 +2,19 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import math
-import ssl
 import threading
 import time
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from ._call import Call
 from ._feed import Change
 from ._http import Response
+from ._job import Job
 from ._lock import Lock
-from ._messages import Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
-from ._methods import NO_RESPONSE, Duration, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
+from ._messages import NO_RESPONSE, Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
+from ._methods import Duration, MergePatch, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
 from ._sockets import Pool
 
 
@@ -24,8 +24,10 @@ class Client(_Methods):
     Each call accepts `table=`, and raises `Error` if all its attempts fail. Each also accepts `deadline=`, in seconds or as a timedelta, and raises
     `DeadlineExceeded` when that time has passed. For a method that iterates, the deadline covers the whole iteration."""
 
-    def _connect(self, tls: ssl.SSLContext, timeout: float) -> None:
-        self._pool = Pool(tls, timeout)
+    def _make_pool(self) -> None:
+        if inspect.iscoroutinefunction(self._credentials.function):
+            raise TypeError("an async token function needs an AsyncClient")
+        self._pool = Pool(self._timeout, self._max_connections)
 
     def __enter__(self) -> Client:
         return self
@@ -40,13 +42,23 @@ class Client(_Methods):
 
     def _send(self, request: Request, deadline: float) -> Response:
         pool = self._pool
-        call = Call(self, pool, request, deadline)
+        with Job(self, request, deadline) as job:
+            while job.is_queued():
+                pool.wait_for_turn(job, job.deadline)
+            while not job.is_done and (call := job.start_call(pool, self._credentials.function and self._ask_token(job))):
+                try:
+                    while (response := call.advance()) is None:
+                        pool.wait(call.open, call.due)
+                finally:
+                    call.close()
+                job.end_call(call, response)
+            return job.response
+
+    def _ask_token(self, job: Job) -> object:
         try:
-            while (response := call.advance()) is None:
-                pool.wait(call.open, call.due)
-            return response
-        finally:
-            call.close()
+            return self._credentials.function and self._credentials.function()
+        except Exception as error:
+            raise job.token_error(error) from error
 
     def _run(self, steps: Steps[T], deadline: float = math.inf) -> T:
         try:
@@ -137,6 +149,15 @@ class Client(_Methods):
             returns: "old" returns the value before, "none" nothing, and "number" the result of an "incr" that ends the patch.
         """
         return self._run(self._apply(table, key, patch, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns), _deadline(deadline))
+
+    def merge_patch(self, key: Key, document: MergePatch, *, ttl: Duration | None = None, new_ttl: Duration | None = None,
+                    if_version: str | None = None, returns: str = "new", table: str | None = None, idempotency_key: str | None = None,
+                    if_exists: bool = False, deadline: Duration | None = None) -> bytes | None:
+        """Merges a document into the item's JSON value atomically (RFC 7396), or creates the item. A member that is None is removed.
+
+        Text and bytes are sent as they are. The result and the other arguments are those of `patch`."""
+        steps = self._apply(table, key, document, ttl, new_ttl, _condition(if_version, if_exists), idempotency_key, returns, is_merge=True)
+        return self._run(steps, _deadline(deadline))
 
     def incr(self, key: Key, by: int = 1, *, path: str = "", min: int | None = None, max: int | None = None, ttl: Duration | None = None,
              new_ttl: Duration | None = None, table: str | None = None, idempotency_key: str | None = None,
@@ -233,6 +254,8 @@ class Client(_Methods):
              deadline: Duration | None = None) -> Iterator[Lock]:
         """Holds a lock for a `with` block. A thread renews it, and the end of the block raises `LockLost` if that has failed.
 
+        Raises `Error` with the code RF-NOT-A-LOCK if the key has an ordinary item. If a node rejects the release, the end of the block raises that error.
+
         Args:
             ttl: If this process dies, the lock is free again after this time, or after the table's `max_ttl`.
             wait: How long to wait for the lock before `Locked` is raised. Default: no limit.
@@ -252,8 +275,7 @@ class Client(_Methods):
         finally:
             ended.set()
             self._run(lock._release(), _deadline(lock._release_s()))
-        if lock._is_lost:
-            raise lock._loss()
+        lock._check_release()
 
     def create_table(self, name: str, *, deadline: Duration | None = None, **settings: Any) -> bool:
         """Creates a table, which needs the role admin. Returns False, and changes nothing, if the table already exists.

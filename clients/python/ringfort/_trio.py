@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable
 import trio
 
 from ._http import Try
+from ._queue import Place
 from ._sockets import SocketPool, Wait, ready_within, resume_all, seconds_until, waits_of
 
 
@@ -61,6 +62,18 @@ class TrioPool(SocketPool):
             then()
 
         self.spawn(run)
+
+    async def wait_for_turn(self, place: Place, until: float) -> None:
+        """The trio version of `Pool.wait_for_turn`."""
+        def wake() -> None:
+            with contextlib.suppress(trio.RunFinishedError):
+                token.run_sync_soon(woken.set)
+
+        woken, token = trio.Event(), trio.lowlevel.current_trio_token()
+        place.wake = wake
+        if not place.is_admitted:
+            with trio.move_on_after(max(0, until - time.monotonic())):
+                await woken.wait()
 
     async def wait(self, tries: list[Try], until: float) -> None:
         """The trio version of `Pool.wait`."""

@@ -189,7 +189,7 @@ def run_js_with_server(site, folder, code):
         const server = (await import("node:https")).createServer({ ...identity, keepAliveTimeout: 0 });
         const door = (await import("node:net")).createServer({ pauseOnConnect: true }, (socket) => waiting.push(socket));
         await new Promise((done) => door.listen(0, "127.0.0.1", done));
-        const client = new Client(`https://127.0.0.1:${door.address().port}`, { ...options, tries: 1, timeout: 600000 });
+        const client = new Client(`https://127.0.0.1:${door.address().port}`, { ...options, tries: 1, timeout: 600000, hedging: false, maxConnections: 300 });
         """ + code + """
         console.log(JSON.stringify(shown));
         process.exit();""")

@@ -107,7 +107,7 @@ def test_a_lock_settles_unknown_outcomes(four, name, lost, has_keys):
         if request.method == "GET" or next(writes[request.method]) % 2:
             return request.forward()
         return request.forward() and None if lost == "answer" else None
-    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], idempotency_keys=has_keys) as store:
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], idempotency_keys=has_keys, hedging=False) as store:
         proxy.rule = rule
         assert "fence" in store.ask("lock", key=key, ttl=12, wait=0)
         until(lambda: sum(request.method == "POST" for request in proxy.requests) >= 4, "it is renewed")
@@ -137,7 +137,7 @@ def test_a_release_outlasts_a_late_renewal(four, name):
 @each_client
 def test_a_lock_outlasts_a_request_that_hangs(four, name):
     key, is_over = f"hangs/{name}", threading.Event()
-    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], timeout=60) as store:
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], timeout=60, hedging=False) as store:
         def renewals():
             return [request for request in proxy.requests if request.method == "POST" and "if-match" in request.headers]
         proxy.rule = lambda request: is_over.wait() and None if renewals() == [request] else request.forward()

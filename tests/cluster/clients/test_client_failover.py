@@ -87,6 +87,7 @@ def test_slow_nodes_get_no_storm(doors, store, key):
 
 @pytest.mark.parametrize("fault", ["hangs", "is cut off"])
 def test_a_waiter_for_a_lock_leaves_its_node(four, doors, store, key, fault):
+    assert four.nodes[0].put(key, "holder", ttl=600).ok
     doors.hang_at(lambda request: "after" in request.query)
     store.begin("lock", key=key, ttl=60)
     until(lambda: doors.hung, "it waits")

@@ -1,8 +1,10 @@
 """The connection pool: its limit, its queue, and idle connections."""
+import os
 import threading
+import time
 
 import pytest
-from harness.cluster import until
+from harness.cluster import Node, each, until
 from harness.drivers import CLIENTS, Driver
 from harness.proxy import Doors, Proxy
 
@@ -10,8 +12,20 @@ pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize
 
 
 def test_a_burst_needs_few_descriptors(shared, name):
-    with Driver(name, shared, wrapper=["prlimit", "--nofile=256"], timeout=600, tries=1) as store:
-        assert store("together", each="get", n=1500, key="none") == [None] * 1500
+    """The nodes are frozen while the calls start, so that all of them are pending at once."""
+    def n_descriptors():
+        return len(os.listdir(f"/proc/{store.process.pid}/fd"))
+    with Driver(name, shared, wrapper=["prlimit", "--nofile=1024"], timeout=600, tries=20) as store:
+        store("get", key="none")
+        each(Node.freeze, shared.nodes)
+        try:
+            store.begin("together", each="get", n=1500, key="none")
+            until(lambda: n_descriptors() >= 64, "the calls start")
+            time.sleep(1)  # time in which a client without a limit would open further connections
+            assert n_descriptors() < 200
+        finally:
+            each(Node.thaw, shared.nodes)
+        assert store.take() == {"result": [None] * 1500}
 
 
 def test_the_limit_holds_over_all_nodes(shared, name):

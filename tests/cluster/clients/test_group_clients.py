@@ -141,7 +141,7 @@ def test_routes(site, store, monkeypatch):
     monkeypatch.setattr(store._pool, "send", lambda url, *rest: asked.append(url) or send(url, *rest))
     for prefix, nodes in zip(prefixes, replicas[:len(prefixes)], strict=True):
         assert not list(store.items(start=prefix, end=prefix + "z", table="odd")) and asked[-1].removeprefix("https://") in nodes
-    assert [sorted(one["client"] for one in store._routes.replicas("odd", key)) for key in keys] == replicas
+    assert [sorted(store._routes._rings["odd"].replicas(key.encode()).clients) for key in keys] == replicas
     *hosts, found = run_js(site, KEYS_JS + f"""const https = (await import("node:https")).default, request = https.request;
         let host;
         https.request = (url, ...rest) => {{ host = new URL(url).host; return request(url, ...rest); }};

@@ -166,7 +166,7 @@ def test_the_same_methods():
     def methods(client):
         return {name: [str(one) for one in inspect.signature(method).parameters.values()]
                 for name, method in vars(client).items() if name[0] != "_"}
-    assert methods(ringfort.Client) == methods(ringfort.AsyncClient) and len(methods(ringfort.Client)) == 20
+    assert methods(ringfort.Client) == methods(ringfort.AsyncClient) and len(methods(ringfort.Client)) == 21
 
 
 def test_routes():
@@ -182,9 +182,9 @@ def test_routes():
             before = asked()
             assert [store.get(key).value for key in keys] == keys
             assert asked() == before
-        with ringfort.Client(**options(big)) as store:
+        with ringfort.Client(**options(big, urls=big.nodes[0].url)) as store:
             assert [store.get(key).value for key in keys] == keys
-        assert asked() > before, "without it they do"
+        assert asked() > before, "without it, a client with one URL makes them"
 
 
 def test_nodes_that_are_gone(shared):
@@ -192,6 +192,7 @@ def test_nodes_that_are_gone(shared):
     with ringfort.Client(**options(shared, route=True)) as store:
         store.put("gone", b"1")
         store._routes.urls, store._routes.due = ["https://127.0.0.1:1"], {}
+        store._routes.names.track(store._routes.urls)
         assert store.get("gone", consistency="strong").value == b"1" and store._routes.due != {}
 
 

@@ -83,7 +83,7 @@ def connect(request):
     ids=["plain", "interim", "chunked", "until the end", "close", "two answers"])
 def test_forms_of_answers(connect, answer, connections):
     with serving(lambda _: answer) as server:
-        call = connect(urls=server.url, tries=1)
+        call = connect(urls=server.url, tries=1, hedging=False)
         assert [call("get", "a").value for _ in range(3)] == [b"1"] * 3 and len(server.opened) == connections
 
 
@@ -92,7 +92,7 @@ def test_forms_of_answers(connect, answer, connections):
 def test_a_write_without_a_key_is_sent_once(connect, answer):
     """Also on a connection that was used before, where HTTP libraries like to repeat a DELETE."""
     with serving(lambda head: OK if head.startswith(b"GET") else answer) as server:
-        call = connect(urls=server.url, timeout=60 if answer else 0.5, idempotency_keys=False)
+        call = connect(urls=server.url, timeout=60 if answer else 0.5, idempotency_keys=False, hedging=False)
         call("get", "a")
         with pytest.raises(ringfort.Error) as failed:
             call("delete", "a", if_version="1")
@@ -112,7 +112,7 @@ def test_a_connection_that_the_node_has_closed_is_not_used(connect):
 def test_what_is_sent(connect):
     """A URL may have a path and a user. Text from the caller cannot add a parameter or a header."""
     with serving(lambda _: OK) as server:
-        call = connect(urls=server.url.replace("//", "//me:p%40ss@") + "/store/")
+        call = connect(urls=server.url.replace("//", "//me:p%40ss@") + "/store/", hedging=False)
         call("get", "ä &+#\r\n")
         with pytest.raises(ringfort.Error, match="line break"):
             call("put", "a", "1", if_version='1"\r\nRingfort-TTL: "1')
@@ -134,18 +134,18 @@ def test_large_values_and_strangers(shared, connect):
 
 def test_connections_follow_the_tasks_and_not_the_requests():
     async def work(url):
-        async with ringfort.AsyncClient(url, timeout=60) as store:
+        async with ringfort.AsyncClient(url, timeout=60, hedging=False) as store:
             for _ in range(3):
                 await asyncio.gather(*(store.get("a") for _ in range(150)))
     with serving(lambda _: OK) as server:
         asyncio.run(work(server.url))
-        assert len(server.heads) == 450 and len(server.opened) <= 150
+        assert len(server.heads) == 450 and len(server.opened) <= 64
         until(lambda: len(server.closed) == len(server.opened), "all are closed")
 
 
 def test_cancelling_and_closing_end_a_wait():
     async def work(server):
-        async with ringfort.AsyncClient(server.url, timeout=600) as store:
+        async with ringfort.AsyncClient(server.url, timeout=600, hedging=False) as store:
             waits = [asyncio.ensure_future(store.get("slow")) for _ in range(2)]
             await asyncio.to_thread(until, lambda: len(server.heads) == 2, "both wait")
             waits[0].cancel()
@@ -155,7 +155,7 @@ def test_cancelling_and_closing_end_a_wait():
             await waits[1]
     with serving(lambda head: b"" if b"slow" in head else OK) as server, concurrent.futures.ThreadPoolExecutor(1) as pool:
         asyncio.run(work(server))
-        with ringfort.Client(server.url, timeout=600) as store:
+        with ringfort.Client(server.url, timeout=600, hedging=False) as store:
             wait = pool.submit(store.get, "slow")
             until(lambda: len(server.heads) == 4, "it waits")
         assert "the client is closed" in str(wait.exception(60))
@@ -167,7 +167,7 @@ def test_trio_repeats_cancels_and_closes():
             await store.get("slow")
 
     async def work(server):
-        async with trio.open_nursery() as waits, ringfort.AsyncClient(server.url, timeout=600) as store:
+        async with trio.open_nursery() as waits, ringfort.AsyncClient(server.url, timeout=600, hedging=False) as store:
             waits.start_soon(closed, store)
             async with trio.open_nursery() as cancelled:
                 cancelled.start_soon(store.get, "slow")
@@ -245,6 +245,7 @@ def test_a_handshake_waits_while_others_complete(shared, tmp_path, connect, monk
         assert opened[server.url] == others + 1, "it is a sign of life for the others in turn"
 
 
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_threads_and_forks_get_their_own_answers(shared):
     with ringfort.Client(**options(shared, tries=1, timeout=60)) as store:
         def own(name):

@@ -99,14 +99,16 @@ def test_without_hedging_a_call_waits(shared):
 def test_a_healthy_call_takes_no_thread(shared, monkeypatch):
     monkeypatch.setattr(ringfort._nodes, "FIRST_DELAY_S", 600)
     monkeypatch.setattr(ringfort._nodes, "DELAY_MIN_S", 600)
+    monkeypatch.setattr(ringfort._sockets, "IDLE_S", 600)
     with ringfort.Client(**options(shared)) as store, monkeypatch.context() as patch:
+        store.get("healthy")  # the first connection starts the thread that closes idle ones
         patch.setattr(threading, "Thread", None)
         assert store.put("healthy", "1").version == store.get("healthy", "strong").version
 
 
 def test_an_overloaded_cluster_gets_few_retries(shared, monkeypatch):
     monkeypatch.setattr(ringfort._call.random, "uniform", lambda *_: 0)
-    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url)) as store:
+    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url, hedging=False)) as store:
         proxy.rule = lambda _: problem(503, "RF-OVERLOADED", retryable=True)
         for _ in range(200):
             with pytest.raises(ringfort.Error, match="RF-OVERLOADED"):
@@ -131,7 +133,7 @@ def test_deadlines_of_what_waits(shared, monkeypatch):
 
 def test_a_refused_condition_does_not_turn_keys_off(shared):
     make_table(shared, "counts", "conflict: {plugin: conflict-crdt, options: {type: counter}}")
-    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url)) as store:
+    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url, hedging=False)) as store:
         with pytest.raises(ringfort.Error, match="no condition"):
             store.put("n", "1", if_version="", table="counts")
         proxy.requests.clear()
@@ -201,7 +203,7 @@ def test_a_lock_is_lost_in_sleep(shared, sleep):
 
 def test_no_stamp_after_sleep(shared, sleep):
     """A ttl would count from before it."""
-    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url)) as store:
+    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url, hedging=False)) as store:
         until(lambda: store.put("stamped", "1") and "ringfort-stamp" in proxy.requests[-1].headers, "it has a time")
         sleep(12)
         proxy.requests.clear()
@@ -210,7 +212,7 @@ def test_no_stamp_after_sleep(shared, sleep):
 
 
 def test_no_retry_when_the_key_may_be_forgotten(shared, sleep):
-    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url)) as store:
+    with Proxy(shared) as proxy, ringfort.Client(**options(shared, urls=proxy.url, hedging=False)) as store:
         proxy.rule = lambda _: sleep(900)
         with pytest.raises(ringfort.Error) as failed:
             store.put("forgotten", "1")

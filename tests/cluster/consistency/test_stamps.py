@@ -142,7 +142,7 @@ class Story:
     def play(self, *calls, own=None, **more):
         """A call is the key of a put, or the keys of a batch. Returns "ok" or the write_outcome of each write."""
         with proxy(self.cluster, self.folder, self.treat) as url:
-            return getattr(self, self.language)(url, calls, own, {"table": self.table, "tries": 2, **more})
+            return getattr(self, self.language)(url, calls, own, {"table": self.table, "tries": 2, "hedging": False, **more})
 
     def python(self, url, calls, own, more):
         results, began = [], -1e9

@@ -35,7 +35,7 @@ def error_of(response):
 
 
 def client(name, cluster, **options):
-    return CliDriver(cluster, **options) if name == "cli" else Driver(name, cluster, **options)
+    return CliDriver(cluster, **options) if name == "cli" else Driver(name, cluster, hedging=False, **options)
 
 
 def test_the_log_does_not_get_the_item_for_the_completion_record(three):
