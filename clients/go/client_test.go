@@ -9,8 +9,13 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -98,4 +103,61 @@ func TestNoStampFromBeforeASleep(t *testing.T) {
 	if slept.Store(int64(12 * time.Second)); before == 0 || times.next("table") != 0 {
 		t.Error("a TTL would count from before the sleep")
 	}
+}
+
+// A call whose token function hangs takes the only place in the queue. A lock is renewed and released all the same.
+func TestQueue(t *testing.T) {
+	needCluster(t)
+	blocking, unblock := context.WithCancel(background)
+	defer unblock()
+	isBlocked := make(chan struct{})
+	other := must(New(Config{}))
+	store := must(New(Config{MaxConnections: 1, TokenFunc: func(ctx context.Context) (string, error) {
+		if ctx == blocking {
+			close(isBlocked)
+			<-ctx.Done()
+		}
+		return os.Getenv("RINGFORT_TOKEN"), ctx.Err()
+	}}))
+	version := func() string { return must(other.Get(background, "queue", &GetOptions{Strong})).Version }
+	err := store.Lock(background, "queue", &LockOptions{TTL: 15 * time.Second}, func(ctx context.Context, _ uint64) error {
+		first := version()
+		go store.Get(blocking, "none", nil)
+		<-isBlocked
+		brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+		defer cancel()
+		if _, err := store.Put(brief, "queued", nil, nil); !errors.Is(err, context.DeadlineExceeded) || problemOf(err).WriteOutcome != "not_applied" {
+			t.Errorf("a write whose deadline passes in the queue: %v", err)
+		}
+		for version() == first && sleep(ctx, 20*time.Millisecond) == nil {
+		}
+		return nil
+	})
+	if _, read := other.Get(background, "queue", &GetOptions{Strong}); err != nil || !errors.Is(read, ErrNotFound) {
+		t.Errorf("got %v, and then %v", err, read)
+	}
+}
+
+func TestTokenFuncThatFails(t *testing.T) {
+	needCluster(t)
+	sealed := errors.New("sealed")
+	store := must(New(Config{TokenFunc: func(context.Context) (string, error) { return "", sealed }}))
+	if _, err := store.Put(background, "k", nil, nil); !errors.Is(err, sealed) || problemOf(err).WriteOutcome != "not_applied" {
+		t.Errorf("got %v", err)
+	}
+}
+
+// An address that refuses or is silent costs no try, even without hedging, and a lookup that hangs does not hold up the other URLs.
+func TestNames(t *testing.T) {
+	needCluster(t)
+	port := netip.MustParseAddrPort(strings.TrimPrefix(os.Getenv("RINGFORT_URL"), "https://")).Port()
+	silent := must(net.Listen("tcp", fmt.Sprint("127.0.0.3:", port)))
+	defer silent.Close()
+	hangs, local := newName("https://hangs.test"), newName(fmt.Sprint("https://localhost:", port))
+	hangs.isPending, hangs.began, local.due = true, time.Now(), time.Now().Add(time.Hour)
+	local.take([]netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.3")})
+	slices.SortFunc(local.nodes, func(a, b *node) int { return b.ip.Compare(a.ip) })
+	store := must(New(Config{Tries: 1, NoHedging: true, Timeout: time.Hour}))
+	store.config.URLs, store.names.byURL = []string{hangs.url, local.url}, map[string]*name{hangs.url: hangs, local.url: local}
+	must(store.DropTable(background, "none"))
 }

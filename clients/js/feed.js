@@ -10,7 +10,7 @@ const OUTAGE_MS = 1000; // longest pause between requests during an outage
 /** @typedef {{ changes: Line[], cursor: string, time: number, in_listing: boolean, caught_up: boolean, stalled?: boolean, warning?: string }} Page */
 /** @typedef {{ kind: string, key?: string | Uint8Array, item?: Item, cursor?: string, time?: number }} Change */
 /** @typedef {object} Cluster
- * @property {(request: object, first: string[]) => Promise<import("./answers.js").Answer & { url: string }>} send
+ * @property {(request: object, first: import("./names.js").Node[]) => Promise<import("./call.js").Result>} send
  * @property {() => boolean} isClosed
  * @property {(text: string) => void} warn
  * @property {(line: Line) => Item} itemOf */
@@ -27,13 +27,16 @@ function pageOf({ status, body, failed }) {
  * @returns {AsyncGenerator<Change, void>} */
 export async function* readFeed({ send, isClosed, warn, itemOf }, { table, prefix, cursor, follow, signal }) {
   const path = `/api/v1/tables/${encodeURIComponent(table)}/changes`;
-  let json = { cursor: String(cursor || "").trim() || undefined }, node = "", waitMs = 0, warning, inOutage = false;
+  let json = { cursor: String(cursor || "").trim() || undefined }, waitMs = 0, warning, inOutage = false;
+  /** The node that responded last.
+   * @type {import("./names.js").Node | undefined} */
+  let node;
   for (;;) {
     let page;
     try {
       const params = { prefix, wait: waitMs ? `${waitMs}ms` : undefined };
-      const answer = await send({ method: "POST", path, params, json, waitMs, key: prefix, isOfFeed: true, signal }, node ? [node] : []);
-      [page, node, inOutage] = [pageOf(answer), answer.url, false];
+      const answer = await send({ operation: "changes", method: "POST", path, params, json, waitMs, isOfFeed: true, skipsQueue: true, signal }, node ? [node] : []);
+      [page, node, inOutage] = [pageOf(answer), answer.node, false];
     } catch (error) {
       if (!(error instanceof RingfortError) || isClosed()) throw error;
       // Until a node has responded once, a failure may mean wrong URLs, so it does not count as an outage.

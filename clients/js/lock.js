@@ -9,21 +9,30 @@ const LOOK_MS = 100; // interval between clock checks, since timers stop while t
 const GRACE_MS = 1000; // how long an aborted call waits to release a lock that it may have taken
 const RELEASE_MS = 30000; // time limit for releasing the lock
 const TRIES = 3; // attempts to resolve an unknown outcome, if the caller does not want to wait
+const FOREIGN_MS = 3600000; // the longest remaining TTL of an item that counts as a lock whatever its value is, such as one taken with the CLI
+const TOKEN = /^([0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$/; // the value of a client's lock; in 0.4.0, this client wrote a UUID with hyphens
 
-/** @typedef {{ value: object, version: string }} Item */
+/** @typedef {{ value: object, version: string, expiresAt?: number }} Item */
 /** @typedef {object} LockedItem
  * @property {(limits: Limits) => Promise<Item | null>} get
  * @property {(value: string, ifVersion: string, limits: Limits) => Promise<{ version: string, timestamp: number, expires_at?: number }>} put
  * @property {(ifVersion: string, limits: Limits) => Promise<unknown>} delete
  * @property {(version: string, signal: AbortSignal) => Promise<unknown>} wait */
-/** @typedef {{ timeout?: number, signal?: AbortSignal }} Limits */
+/** @typedef {{ timeout?: number, signal?: AbortSignal, skipsQueue?: boolean }} Limits */
 /** @typedef {{ name: string, token: string, ttlMs: number, waitMs: number, signal?: AbortSignal }} Terms */
 
 /** @param {unknown} error */
 const isUnknown = (error) => error instanceof RingfortError && error.writeOutcome === "unknown";
 
+/** True if waiting for another holder's item makes sense.
+ * @param {Item} item */
+const canBeLock = ({ value, expiresAt }) => expiresAt !== undefined && (expiresAt - Date.now() <= FOREIGN_MS || TOKEN.test(String(value)));
+
 class Lock {
   fence = 0n;
+  /** A node's permanent error for the release. An outage is not one.
+   * @type {RingfortError | undefined} */
+  rejection;
   #item;
   #terms;
   #version = ""; // the item's version, if it is known to be this holder's
@@ -99,9 +108,12 @@ class Lock {
     signal?.throwIfAborted();
     for (let lateTries = TRIES; !(await this.#write({}) && this.#leftMs() > 0); ) {
       let other = await this.#read({ signal });
-      while (other && performance.now() < deadline) {
+      while (other && canBeLock(other) && performance.now() < deadline) {
         await this.#waitForChange(other.version, deadline - performance.now());
         other = await this.#read({ signal });
+      }
+      if (other && !canBeLock(other)) {
+        throw new RingfortError(409, { code: "RF-NOT-A-LOCK", detail: `the item ${name} is not a lock, because it expires late or never: use another key for the lock` });
       }
       if (performance.now() >= deadline) lateTries--;
       if (other || lateTries === 0) throw new Locked(412, { code: "RF-LOCKED", detail: `the lock ${name} was not free in time` });
@@ -117,7 +129,7 @@ class Lock {
   async keep() {
     while (this.held) {
       await pause(LOOK_MS, this.signal);
-      const limits = { timeout: Math.max(1000, this.#lifeMs / 4), signal: this.signal }; // so that a hung node leaves time to try another
+      const limits = { timeout: Math.max(1000, this.#lifeMs / 4), signal: this.signal, skipsQueue: true }; // a hung node must leave time to try another
       try {
         if (!this.held || this.#sent.age < this.#lifeMs / 3 - LOOK_MS || await this.#write(limits)) continue;
         await this.#read(limits);
@@ -132,7 +144,7 @@ class Lock {
   async release() {
     this.#lose();
     const enough = new AbortController(), timer = setTimeout(() => enough.abort(), Math.min(this.#terms.ttlMs, RELEASE_MS));
-    return this.#remove({ signal: enough.signal }).finally(() => clearTimeout(timer));
+    return this.#remove({ signal: enough.signal, skipsQueue: true }).finally(() => clearTimeout(timer));
   }
 
   /** @param {Limits} limits */
@@ -145,7 +157,10 @@ class Lock {
         await this.#item.delete(this.#version, limits);
         break;
       } catch (error) {
-        if (!(error instanceof Conflict || isUnknown(error))) break;
+        if (!(error instanceof Conflict || isUnknown(error))) {
+          if (error instanceof RingfortError && error.code && !error.problem.retryable && error.writeOutcome !== "applied") this.rejection = error;
+          break;
+        }
         inDoubt ||= isUnknown(error);
         this.#version = "";
       }
@@ -177,5 +192,6 @@ export async function holdLock(item, terms, work) {
     if (await lock.release()) wasHeld = false;
   }
   if (!wasHeld) throw lock.signal.reason;
+  if (lock.rejection) throw lock.rejection;
   return result;
 }

@@ -2,45 +2,51 @@
 
 const ASK_MS = 1000; // interval between lookups of a node whose region is unknown
 
+/** @typedef {import("./names.js").Node} Node */
+
 export class Regions {
   /** The region of each table with `quorum: local`.
    * @type {Map<string, string>} */
   #ofTable = new Map();
-  /** @type {Map<string, string>} */
-  #ofUrl = new Map();
-  /** @type {Map<string, number>} */
-  #askDue = new Map();
-  #ask;
+  /** The region of each member, by its advertised host and port.
+   * @type {Map<string, string>} */
+  #ofMember = new Map();
+  /** The region that a node has reported.
+   * @type {WeakMap<Node, string>} */
+  #ofNode = new WeakMap();
+  /** @type {WeakMap<Node, number>} */
+  #askDue = new WeakMap();
 
-  /** @param {(url: string) => Promise<string | undefined>} ask looks up the region of a node */
-  constructor(ask) {
-    this.#ask = ask;
+  /** @param {Node} node */
+  #of(node) {
+    return this.#ofNode.get(node) ?? this.#ofMember.get(node.address) ?? this.#ofMember.get(node.authority);
   }
 
   /** Pins a table to the region of the first node that responded. Returns false if this ring comes from another region.
    * @param {string} table
-   * @param {string} url of the node that responded
+   * @param {Node} from the node that responded
    * @param {{ region: string, local_to?: string, nodes: { client: string, region: string }[] }} ring */
-  take(table, url, { region, local_to: localTo, nodes }) {
-    for (const node of nodes) this.#ofUrl.set(`https://${node.client}`, node.region);
+  take(table, from, { region, local_to: localTo, nodes }) {
+    for (const member of nodes) this.#ofMember.set(member.client, member.region);
+    this.#ofNode.set(from, region);
     if (localTo && (this.#ofTable.get(table) ?? region) !== region) return false;
-    this.#ofUrl.set(url, region);
-    if (localTo && nodes.some((node) => node.region !== region)) this.#ofTable.set(table, region);
+    if (localTo && nodes.some((member) => member.region !== region)) this.#ofTable.set(table, region);
     else this.#ofTable.delete(table);
     return true;
   }
 
-  /** Returns the URLs that may serve these tables. If a URL is not in the ring, such as a gateway's, its region is looked up in the background.
-   * @param {string[]} urls
-   * @param {string[]} tables */
-  near(urls, tables) {
+  /** Returns the nodes that may serve these tables. If a node is not in the ring, such as a gateway, its region is looked up in the background.
+   * @param {Node[]} nodes
+   * @param {string[]} tables
+   * @param {(node: Node) => Promise<string | undefined>} ask looks up the region of a node */
+  near(nodes, tables, ask) {
     const region = tables.map((table) => this.#ofTable.get(table)).find(Boolean);
-    if (!region) return urls;
-    for (const url of urls) {
-      if (this.#ofUrl.has(url) || performance.now() < (this.#askDue.get(url) ?? 0)) continue;
-      this.#askDue.set(url, performance.now() + ASK_MS);
-      void this.#ask(url).then((found) => found && this.#ofUrl.set(url, found));
+    if (!region) return nodes;
+    for (const node of nodes) {
+      if (this.#of(node) || performance.now() < (this.#askDue.get(node) ?? 0)) continue;
+      this.#askDue.set(node, performance.now() + ASK_MS);
+      void ask(node).then((found) => found && this.#ofNode.set(node, found));
     }
-    return urls.filter((url) => this.#ofUrl.get(url) === region);
+    return nodes.filter((node) => this.#of(node) === region);
   }
 }

@@ -80,21 +80,43 @@ export function group(key, delimiter, parts) {
   }
 }
 
+/** @typedef {{ name: string, client: string, region: string, alive: boolean }} Member `client` is its advertised host and port */
+/** @typedef {{ address: string, authority: string }} Address a node as the client knows it */
+
+/** Only members in the region of the node that returned the ring count, because others may lack writes that it has acknowledged. */
 export class Ring {
+  /** For each advertised address, whether that member is a replica of every key.
+   * @type {Map<string, boolean>} */
+  #hasAll = new Map();
+
   /** @param body of `GET /api/v1/ring?table=NAME` */
   constructor(body) {
+    /** @param {Member} member */
+    const isNear = (member) => member.region === body.region;
     this.seed = BigInt(`0x${body.hash_seed}`);
     this.tokens = BigUint64Array.from(body.tokens, ([text]) => BigInt(`0x${text}`));
-    this.replicas = body.replicas;
-    this.members = body.nodes;
-    this.region = body.region;
+    /** @type {Member[][]} */
+    this.replicas = body.replicas.map((numbers) => numbers.map((number) => body.nodes[number]).filter(isNear));
+    this.farNames = body.nodes.filter((member) => !isNear(member)).map(({ name }) => name);
     this.groups = body.key_groups;
+    for (const member of body.nodes.filter((one) => isNear(one) && one.state !== "left")) {
+      this.#hasAll.set(member.client, this.replicas.every((replicas) => replicas.includes(member)));
+    }
   }
 
-  /** The nodes that have the key, in the region of the node that gave the ring: `name`, `client` (an address) and more. */
+  /** True if some of these nodes are better than others for some keys. They are not if the ring has none of them, or if each is a replica of everything.
+   * @param {Address[]} nodes */
+  distinguishes(nodes) {
+    const hasAll = nodes.map(({ address, authority }) => this.#hasAll.get(address) ?? this.#hasAll.get(authority));
+    return hasAll.some((one) => one !== undefined) && !hasAll.every(Boolean);
+  }
+
+  /** Returns the replicas of a key, or none if the key is too long for the hash. Any node can then coordinate the request.
+   * @param {Buffer} key
+   * @returns {Member[]} */
   nodes(key) {
     if (this.groups) key = group(key, this.groups.delimiter, this.groups.parts);
-    if (key.length > HASHED || this.tokens.length === 0) return [];
+    if (key.length > HASHED || this.replicas.length === 0) return [];
     const wanted = token(key, this.seed);
     let low = 0, high = this.tokens.length;
     while (low < high) {
@@ -102,6 +124,6 @@ export class Ring {
       if (this.tokens[middle] > wanted) high = middle;
       else low = middle + 1;
     }
-    return this.replicas[low % this.tokens.length].map((number) => this.members[number]).filter((node) => node.region === this.region);
+    return this.replicas[low % this.tokens.length];
   }
 }

@@ -27,9 +27,10 @@ export interface Item {
 }
 
 export interface Options {
-  /** Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none. */
-  token?: string;
-  /** A file with the token, in place of `token`. */
+  /** Default: $RINGFORT_TOKEN, unless another credential is given; "" sends none.
+   * A function is called before each request and again after a 401, so it should cache the token. */
+  token?: string | (() => string | Promise<string>);
+  /** A file with the token, in place of `token`. Like the files of `ca`, `clientCert` and `clientKey`, it may be replaced while the client runs. */
   tokenFile?: string | Url;
   /** The cluster's authority: PEM, or the path of its file. Default: $RINGFORT_CA, or the authorities of Node. */
   ca?: string | Bytes | Url;
@@ -43,7 +44,11 @@ export interface Options {
   tries?: number;
   /** Milliseconds for each try. Default: 10,000. */
   timeout?: number;
-  /** Send requests to the nodes that have the key, at the addresses that the cluster names. The URLs are then for the start, and for when they fail. */
+  /** The most requests in flight, over all nodes, and the most idle connections. Further requests wait in order, until their `signal` is
+   * aborted. Watches, change feeds and the renewal and release of locks do not count. Default: 64. */
+  maxConnections?: number;
+  /** Also use the addresses that the cluster advertises, so that requests always go directly to the key's replicas, and the client
+   * outlives the nodes of its URLs. By default, the client prefers a replica among its URLs. */
   route?: boolean;
   /** Default: true. Without keys, a write that may have been applied is not repeated: it is rejected. */
   idempotencyKeys?: boolean;
@@ -54,6 +59,14 @@ export interface Options {
   hedging?: boolean;
   /** The header of W3C Trace Context, or a function that returns it for the present call. Nodes put its trace id into their errors and logs. */
   traceparent?: string | (() => string | undefined);
+  /** Receives a span for each request, with a child for each attempt. Nodes get that span's trace id, unless `traceparent` gives a header. */
+  tracer?: Tracer;
+}
+
+/** A Tracer of OpenTelemetry, such as trace.getTracer("ringfort"). */
+export interface Tracer {
+  startSpan(name: string, options?: any): unknown;
+  startActiveSpan(name: string, options: any, work: (span: any) => unknown): unknown;
 }
 
 export interface WriteOptions {
@@ -168,7 +181,8 @@ export class LockLost extends RingfortError {}
 export class SiblingsError extends RingfortError {}
 
 export class Client {
-  /** `urls` are nodes of the cluster, as a list or separated by commas. Default: $RINGFORT_URL and $RINGFORT_URLS, or https://127.0.0.1:7443. */
+  /** `urls` are nodes of the cluster or a load balancer, as a list or separated by commas. Each address of a DNS name counts as a node.
+   * Default: $RINGFORT_URL and $RINGFORT_URLS, or https://127.0.0.1:7443. */
   constructor(urls?: string | Url | (string | Url)[], options?: Options);
   constructor(options: Options);
   /** Ends the connections. Requests that are under way fail, and so does each `watch`. */
@@ -190,6 +204,9 @@ export class Client {
   /** Changes the item atomically, and returns its new value; null if it has none. Throws Refused if the patch does not fit the value.
    * Text and bytes are sent as they are. All tries of a call take effect once. */
   patch(key: Key, patch: PatchOperation[] | Value, options?: UpdateOptions & { ifVersion?: string; ifExists?: boolean; returns?: "new" | "old" | "none" | "number" }): Promise<Bytes | null>;
+  /** Changes the item atomically with a JSON Merge Patch (RFC 7386): objects are merged, null removes a member, and any other value
+   * replaces the old one. Text and bytes are sent as they are. The options and the result are those of `patch`. */
+  mergePatch(key: Key, document: object | Value, options?: UpdateOptions & { ifVersion?: string; ifExists?: boolean; returns?: "new" | "old" | "none" }): Promise<Bytes | null>;
   /** Adds to the number at `path` atomically; a missing one counts as 0. Throws Refused if the result would be below `min` or above `max`.
    * Nodes count with 64 bits. A result beyond Number.MAX_SAFE_INTEGER throws RF-NUMBER-INEXACT, with the writeOutcome "applied". */
   incr(key: Key, by?: number | bigint, options?: UpdateOptions & { path?: string; min?: number | bigint; max?: number | bigint; bigint?: false }): Promise<number>;
@@ -200,7 +217,8 @@ export class Client {
   /** The item, and then again whenever it has changed; null: there is none. Of quick changes the last one is seen.
    * A `signal`, such as AbortSignal.timeout(5000), ends it: it throws the signal's reason. */
   watch(key: Key, options?: { table?: string; signal?: Signal }): AsyncGenerator<Item | null, void>;
-  /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown. */
+  /** Up to 1,000 operations, without conditions. Each has a result: an item, or an error that is returned, not thrown.
+   * A batch that exceeds a rate limit is retried as a whole. */
   batch(operations: Operation[], options?: { table?: string; consistency?: "eventual" | "strong"; idempotencyKey?: string; signal?: Signal }): Promise<(Item | RingfortError)[]>;
   /** Within one key group, items come in the order of their keys' bytes. Any other listing has no particular order, and fails with `start`, `end` or `reverse`. */
   items(options?: ListOptions): AsyncGenerator<Item, void>;
@@ -217,7 +235,8 @@ export class Client {
   changes(options?: { table?: string; prefix?: Key; cursor?: string; follow?: boolean; signal?: Signal }): AsyncGenerator<Change, void>;
   /** Holds a lock while `work` runs, and renews it. Throws LockLost afterwards if that has failed. When this process dies, the lock is free again
    * after `ttl` seconds (default: 30), or the table's `max_ttl` if that is less.
-   * After `wait` milliseconds without the lock (default: no limit), it throws Locked. `signal` ends the wait. */
+   * After `wait` milliseconds without the lock (default: no limit), it throws Locked. `signal` ends the wait.
+   * If the key has an ordinary item, it throws RF-NOT-A-LOCK. If `work` succeeds but the release is rejected, as for a role that may not delete, it throws that error. */
   lock<T>(key: Key, work: (lock: Lock) => T | Promise<T>, options?: { table?: string; ttl?: number; wait?: number; signal?: Signal }): Promise<T>;
   /** Makes a table with the settings of a table file, such as { ttl: "30m" }. It needs the role admin. false: there is one already, and it stays as it is. */
   createTable(name: string, settings?: Record<string, unknown>, options?: { signal?: Signal }): Promise<boolean>;

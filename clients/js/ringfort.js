@@ -1,37 +1,26 @@
 // Client for the Ringfort key-value store. ringfort.d.ts has the types and says what each method does.
 import { randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
-import https from "node:https";
-import { setImmediate as nextPass } from "node:timers/promises";
-import { answerOf, rankOf } from "./answers.js";
-import { Call } from "./call.js";
-import { Moment } from "./clock.js";
+import { isWrite } from "./call.js";
+import { variable } from "./credentials.js";
 import { Conflict, RingfortError, SiblingsError, errorOf, printable } from "./errors.js";
 import { readFeed } from "./feed.js";
 import { parseJson, refuseInexact, toJson } from "./json.js";
 import { holdLock } from "./lock.js";
-import { Nodes } from "./nodes.js";
+import { shuffled } from "./names.js";
 import { pause } from "./pause.js";
-import { Regions } from "./regions.js";
 import { Ring } from "./ring.js";
-import { Stamps, mayFallBack } from "./stamps.js";
+import { Sender } from "./sender.js";
+import { mayFallBack } from "./stamps.js";
 
 export { Conflict, LockLost, Locked, Refused, RingfortError, SiblingsError } from "./errors.js";
 
 const PAGE_MAX = 1000; // items
 const WAIT_S = 30; // for one request of `watch`
-const PROBE_TIMEOUT_MS = 1000;
-const PROBE_PREFIX_BYTES = 500;
 const RING_MS = 60000; // after which the ring is read again: it says which nodes are alive
-const ONE_REGION_MS = 600000; // the same for a client that does not route, in a cluster of one region
-const CONNECT_MS = 3000; // without any new connection to a node, after which those that are being opened are given up
-const CONNECT_CHECKS = 6; // in that time
-const IDLE_MS = 5000; // Nodes and proxies close idle connections later. A write that crossed their close would have an unknown outcome.
 const TIMEOUT_MAX_MS = 2e9; // a timer for more fires at once
 const UPDATE_PAUSE_MS = [4, 250]; // the first and the last bound of the pause between the tries of `update`
 const DELETES_MAX = 250; // in one batch of `deletePrefix`
 
-const variable = (name) => process.env[`RINGFORT_${name}`] || undefined;
 const isGiven = (value) => value !== undefined && value !== null;
 const toBase64 = (value) => toBytes(value).toString("base64");
 const keyOf = (key) => (typeof key === "string" ? { key: wellFormed(key) } : { key_b64: toBase64(key) });
@@ -64,7 +53,7 @@ function toBytes(given) {
 function optionsOf(method, given) {
   const options = given ?? {};
   if (typeof options !== "object" || Array.isArray(options) || ArrayBuffer.isView(options) || options instanceof Date) {
-    const example = { put: "ttl", putJson: "ttl", update: "ttl", patch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", changes: "cursor", lock: "ttl" }[method] ?? "table";
+    const example = { put: "ttl", putJson: "ttl", update: "ttl", patch: "ttl", mergePatch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", changes: "cursor", lock: "ttl" }[method] ?? "table";
     throw new TypeError(`${method} takes its options as an object, such as { ${example}: … }`);
   }
   if (options instanceof AbortSignal) throw new TypeError(`${method} takes a signal among its options, as { signal }`);
@@ -106,7 +95,7 @@ function itemOf(body, key) {
 /** Takes lists apart at commas and white space, removes closing slashes, and shuffles. */
 function split(urls) {
   const found = [urls].flat().join().match(/[^,\s]+/g) ?? [];
-  return found.map((url) => ({ url, order: Math.random() })).sort((a, b) => a.order - b.order).map(({ url }) => url.replace(/\/+$/, ""));
+  return shuffled(found).map((url) => url.replace(/\/+$/, ""));
 }
 
 /** A RINGFORT_URLS that lacks RINGFORT_URL is left over from another cluster. */
@@ -122,26 +111,11 @@ function urlList(urls) {
   return [...new Set(found)];
 }
 
-/** A certificate or key is given as its content, or as the path or URL of its file. */
-function pemOf(given) {
-  return given instanceof URL || (typeof given === "string" && given !== "" && !given.includes("-----BEGIN")) ? readFileSync(given) : given;
-}
-
-/** A token from a file may have white space or a byte order mark around it. */
-function authorizationOf(given) {
-  const token = String(given ?? "").trim();
-  if (/[^ -~]/.test(token)) throw new TypeError("the token has a line break or another character that no token has");
-  return token ? { Authorization: `Bearer ${token}` } : {};
-}
-
 /** A key makes repeated requests one write. It needs a majority of the replicas, so writes with a `w` of their own get none. */
 function idempotencyOf(wanted, own, writes) {
   if (isGiven(own)) return { "Idempotency-Key": String(own) };
   return !wanted || writes.some(({ w }) => w !== undefined && w !== null) ? {} : { "Idempotency-Key": randomUUID() };
 }
-
-/** Between two passes the event loop reads its sockets. */
-const readSockets = () => nextPass().then(() => nextPass());
 
 function operationOf({ op, key, value, table, consistency, ttl, context, w, ...others }) {
   warnOfOthers("an operation of batch", others);
@@ -162,13 +136,6 @@ function integerOf(name, given) {
   return `"${name === "by" ? "value" : name}":${given}`;
 }
 
-/** URLSearchParams would replace the bytes of a key that are not UTF-8. */
-function queryOf(params) {
-  const escape = (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  const encode = (value) => (Buffer.isBuffer(value) ? value : Buffer.from(String(value))).toString("latin1").replace(/[^\w.~-]/g, escape);
-  return Object.entries(params).filter(([, value]) => isGiven(value)).map(([name, value]) => `${name}=${encode(value)}`).join("&");
-}
-
 function listingOf(method, options) {
   const { table, prefix, start, end, reverse, limit, values = false, consistency, signal, ...others } = optionsOf(method, options);
   warnOfOthers(method, others);
@@ -187,158 +154,33 @@ function itemsOf(page, needsOrder) {
   return page.items.map((item) => itemOf(item));
 }
 
-/** Node's own agent reuses a connection of any age, and one whose end it has not dealt with yet. */
-class Agent extends https.Agent {
-  #idleSince = new WeakMap();
-
-  keepSocketAlive(socket) {
-    this.#idleSince.set(socket, new Moment());
-    return super.keepSocketAlive(socket);
-  }
-
-  /** The next request to a node takes the last connection of its list. */
-  dropStale() {
-    const isStale = (socket) => !socket.readable || !socket.writable || this.#idleSince.get(socket)?.age > IDLE_MS;
-    for (const idle of Object.values(this.freeSockets)) {
-      for (let i = idle.length - 1; i >= 0 && isStale(idle[i]); i--) idle[i].destroy();
-    }
-  }
-}
-
 export class Client {
-  // Both hold the token. They are private, so that a printed client does not show it.
-  #headers;
-  #agent;
-  #times = new Stamps();
-  #opened = new Map(); // URL -> number of connections so far
-  #members = []; // URLs, from the last ring
+  #sender; // private, so that a printed client does not show the token
   #membersDue = 0;
   #firstRings = new Map(); // table -> the read of its ring, until one has been answered
-  #nodes = new Nodes();
-  #regions = new Regions(async (url) => (await this.#inBackground(url, "/api/v1/ring"))?.body.region);
-  #traceparent;
 
   constructor(urls, options) {
     if (urls?.constructor === Object) [urls, options] = [undefined, urls];
-    const { token, tokenFile, clientCert, clientKey, ca = variable("CA"), table = "default", tries = 5, timeout = 10000, route = false,
-      idempotencyKeys = true, stamps = true, hedging = true, traceparent, ...others } =
+    const { token, tokenFile, clientCert, clientKey, ca, table = "default", tries = 5, timeout = 10000, maxConnections = 64, route = false,
+      idempotencyKeys = true, stamps = true, hedging = true, traceparent, tracer, ...others } =
       optionsOf("Client", options);
     warnOfOthers("Client", others);
-    if (token !== undefined && tokenFile !== undefined) throw new TypeError("give a token or a tokenFile, not both");
-    if (!(tries >= 1) || Math.floor(tries) !== Number(tries)) throw new TypeError("tries is a whole number from 1 on");
+    for (const [name, count] of Object.entries({ tries, maxConnections })) {
+      if (!(count >= 1) || Math.floor(count) !== Number(count)) throw new TypeError(`${name} is a whole number from 1 on`);
+    }
     if (!(timeout > 0)) throw new TypeError("timeout is a number of milliseconds above 0");
-    const given = token !== undefined || tokenFile !== undefined || clientCert !== undefined;
-    const cert = pemOf(given ? clientCert : variable("CLIENT_CERT"));
-    const key = pemOf(clientKey ?? (given ? undefined : variable("CLIENT_KEY"))) ?? cert;
-    this.urls = urlList(urls);
-    this.#headers = authorizationOf(tokenFile !== undefined ? readFileSync(tokenFile) : given ? token : variable("TOKEN"));
-    this.#traceparent = typeof traceparent === "function" ? traceparent : () => traceparent;
-    // By default, Node may give up an address of a name too soon for a far region.
-    this.#agent = new Agent({ autoSelectFamilyAttemptTimeout: 500, keepAlive: true, scheduling: "lifo", maxFreeSockets: Infinity, ca: pemOf(ca), cert, key });
-    Object.assign(this, { table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
+    if (isGiven(tracer) && typeof tracer.startActiveSpan !== "function") throw new TypeError('tracer is a Tracer of OpenTelemetry, such as trace.getTracer("ringfort")');
+    Object.assign(this, { urls: urlList(urls), table, tries: Number(tries), timeout: Math.min(timeout, TIMEOUT_MAX_MS), route: flagOf(route),
       idempotencyKeys: flagOf(idempotencyKeys), stamps: flagOf(stamps), hedging: flagOf(hedging), closed: false, rings: new Map(), ringDue: new Map() });
+    this.#sender = new Sender(this, { token, tokenFile, clientCert, clientKey, ca, maxConnections: Number(maxConnections), traceparent, tracer });
   }
 
   close() {
     this.closed = true;
-    this.#agent.destroy();
+    this.#sender.pool.close();
   }
 
   // ---- Requests
-
-  /** Calls `stop` when no connection to the node has come about for a while, and returns the timer. The handshakes of a burst wait for
-   * each other, and giving up the late ones would only add more. Counting checks, not time, leaves out a stall of this process. */
-  #whenSilent(url, stop) {
-    let opened = this.#opened.get(url), silent = 0;
-    return setInterval(() => {
-      silent = opened === this.#opened.get(url) ? silent + 1 : 0;
-      opened = this.#opened.get(url);
-      if (silent === CONNECT_CHECKS) stop();
-    }, Math.min(this.timeout, CONNECT_MS) / CONNECT_CHECKS);
-  }
-
-  /** Begins one try. call.js describes the result. */
-  #start(url, asked, traceparent) {
-    const { method, path, params = {}, bytes, headers = {}, waitMs = 0, timeout = Infinity, isBackground } = asked;
-    const type = bytes && { "Content-Type": "application/json", "Content-Length": bytes.length };
-    let request, connecting, tell, hasEnded = false;
-    const end = (result) => {
-      if (hasEnded) return;
-      hasEnded = true;
-      clearTimeout(limit);
-      clearInterval(connecting);
-      if (result.error) request?.destroy();
-      Object.assign(one, result);
-      tell();
-    };
-    const fail = (error) => end({ error: error.message || error.code || error.name }), stop = () => end({ error: "timeout" });
-    const one = { url, began: performance.now(), isSent: false, isAnswering: false, stop, ended: new Promise((resolve) => (tell = resolve)) };
-    const limit = setTimeout(stop, Math.min(this.timeout, timeout) + waitMs).unref(); // the socket keeps the process alive
-    this.#agent.dropStale();
-    try {
-      request = https.request(`${url}${path}?${queryOf(params)}`,
-        { method, agent: this.#agent, headers: { ...this.#headers, ...(traceparent && { traceparent }), ...headers, ...type } });
-    } catch (error) {
-      fail(error);
-      return one;
-    }
-    // Nothing is written before the handshake is over, so a try that is stopped until then has certainly sent nothing.
-    const send = () => {
-      one.isSent = !hasEnded;
-      if (one.isSent) request.end(bytes);
-    };
-    request.on("socket", (socket) => {
-      if (isBackground) socket.unref();
-      if (!socket.connecting || hasEnded) return send();
-      if (!isBackground) connecting = this.#whenSilent(url, stop);
-      socket.once("secureConnect", () => {
-        clearInterval(connecting);
-        this.#opened.set(url, (this.#opened.get(url) ?? 0) + 1);
-        send();
-      });
-    });
-    request.on("error", fail);
-    request.on("response", (response) => {
-      const parts = [];
-      one.isAnswering = true;
-      response.on("data", (part) => parts.push(part));
-      response.on("error", fail);
-      response.on("end", () => end({ answer: answerOf(asked, response.statusCode, response.headers, Buffer.concat(parts)) }));
-    });
-    return one;
-  }
-
-  /** A read that no call waits for, and that does not keep the process alive. undefined: there is no answer. */
-  async #inBackground(url, path, params) {
-    if (this.closed) return undefined;
-    const one = this.#start(url, { method: "GET", path, params, timeout: PROBE_TIMEOUT_MS, isBackground: true });
-    await one.ended;
-    return one.answer;
-  }
-
-  /** A strong read fails as soon as a node is cut off from its peers, long before its health routes say so. Its key begins like that of the
-   * request, since a role may be limited to prefixes. */
-  async #probe(url, { tables: [table = this.table] = [], key: like = "" }) {
-    const key = `${toBytes(like).subarray(0, PROBE_PREFIX_BYTES)}ringfort-probe`;
-    const answer = await this.#inBackground(url, "/api/v1/item", { key, consistency: "strong", table });
-    return Boolean(answer) && rankOf(answer) !== 0 && (!answer.body.retryable || answer.status === 429);
-  }
-
-  /** `first` are URLs that are preferred. */
-  #send(given, first = []) {
-    const request = given.json ? { ...given, bytes: Buffer.from(JSON.stringify(given.json)) } : given, traceparent = this.#traceparent();
-    return new Call(request, {
-      nodes: this.#nodes,
-      urls: () => this.#regions.near([...first, ...this.urls, ...this.#members], request.tables ?? []),
-      start: (url) => this.#start(url, request, traceparent),
-      probe: (url) => this.#probe(url, request),
-      hedging: this.hedging,
-      readSockets,
-      isClosed: () => this.closed,
-      tries: this.tries,
-      timeout: this.timeout,
-    }).run();
-  }
 
   async #checked(answer) {
     const { status, body, failed } = await answer;
@@ -346,16 +188,21 @@ export class Client {
     return body;
   }
 
-  /** The nodes that have the key. None: the client does not route. */
-  #nodesOf(table, key, inOrder = false) {
-    const nodes = this.rings.get(table)?.nodes(toBytes(key)) ?? [];
-    const first = inOrder ? 0 : Math.floor(Math.random() * nodes.length);
-    return [...nodes.slice(first), ...nodes.slice(0, first)];
+  /** Returns the live replicas of the key that the client may use, in order of preference, and all its replicas. Updates follow the
+   * order of the ring, since one coordinator can combine their writes. */
+  #route(ring, key, isUpdate) {
+    const { names } = this.#sender, given = ring && !this.route && names.nodesOf(this.urls);
+    if (!ring || (given && !ring.distinguishes(given))) return { preferred: [], replicas: [] };
+    const replicas = ring.nodes(toBytes(key)), alive = replicas.filter((member) => member.alive);
+    if (!given) return { preferred: names.nodesOf((isUpdate ? alive : shuffled(alive)).map(({ client }) => `https://${client}`)), replicas };
+    const place = (node) => alive.findIndex(({ client }) => client === node.address || client === node.authority);
+    const preferred = given.filter((node) => place(node) >= 0);
+    return { preferred: isUpdate ? preferred.sort((a, b) => place(a) - place(b)) : preferred, replicas };
   }
 
   #takeMembers({ nodes, region }) {
-    const members = nodes.filter((node) => node.state !== "left" && node.region === region).map((node) => ({ node, order: Math.random() - node.alive }));
-    this.#members = members.sort((a, b) => a.order - b.order).map(({ node }) => `https://${node.client}`);
+    const members = shuffled(nodes.filter((node) => node.state !== "left" && node.region === region));
+    this.#sender.members = members.sort((a, b) => b.alive - a.alive).map(({ client }) => `https://${client}`);
     this.#membersDue = performance.now() + RING_MS;
   }
 
@@ -363,29 +210,32 @@ export class Client {
   async #meetMembers({ method, signal }) {
     if (!this.route || performance.now() < this.#membersDue) return;
     this.#membersDue = performance.now() + 1000;
-    const answer = await this.#send({ method: "GET", path: "/api/v1/ring", preparesWrite: method !== "GET", signal });
+    const answer = await this.#sender.send({ method: "GET", path: "/api/v1/ring", preparesWrite: method !== "GET", skipsQueue: true, signal });
     if (!answer.failed) this.#takeMembers(answer.body);
   }
 
-  async #readRing(table, { method, isOfFeed, signal, timeout }) {
-    const request = { method: "GET", path: "/api/v1/ring", params: { table }, tables: [table], preparesWrite: method !== "GET" && !isOfFeed, signal, timeout };
-    const { failed, body, url } = await this.#send(request);
+  async #readRing(table, next, skipsQueue) {
+    const { signal, timeout } = next;
+    const request = { method: "GET", path: "/api/v1/ring", params: { table }, tables: [table], preparesWrite: isWrite(next), skipsQueue, signal, timeout };
+    const { failed, body, node } = await this.#sender.send(request);
     this.#firstRings.delete(table);
-    if (failed || !this.#regions.take(table, url, body)) return;
-    this.ringDue.set(table, performance.now() + (this.route || body.nodes.some(({ region }) => region !== body.region) ? RING_MS : ONE_REGION_MS));
-    if (!this.route) return;
+    if (failed || !this.#sender.regions.take(table, node, body)) return;
+    this.ringDue.set(table, performance.now() + RING_MS);
     this.rings.set(table, new Ring(body));
-    this.#takeMembers(body);
+    if (this.route) this.#takeMembers(body);
   }
 
   /** Before a request about a table. Its ring has the routes, and says whether the client must stay in a region, so all calls wait for the first one. */
   async #meetTable(table, next) {
-    if (!this.route && this.urls.length === 1) return;
+    const { names } = this.#sender;
+    if (!this.route && this.urls.length === 1 && !names.isReady(this.urls)) await names.wait(this.urls, next.signal);
+    if (!this.route && names.isOneHost(this.urls)) return;
     if (this.#firstRings.has(table)) await pause(Infinity, next.signal, this.#firstRings.get(table));
-    const isFirst = !this.ringDue.has(table) || this.#firstRings.has(table);
+    const isRepeat = this.#firstRings.has(table), isFirst = !this.ringDue.has(table) || isRepeat;
     if (!isFirst && performance.now() < this.ringDue.get(table)) return;
     this.ringDue.set(table, performance.now() + 1000);
-    const read = this.#readRing(table, next);
+    // When the first read has failed, all calls that waited for it repeat it. The queue limits their connections.
+    const read = this.#readRing(table, next, next.skipsQueue || !isRepeat);
     if (isFirst) this.#firstRings.set(table, read);
     await read;
   }
@@ -393,28 +243,17 @@ export class Client {
   /** To any node that may serve the table. */
   async #ofTable(table, request, first) {
     await this.#meetTable(table, request);
-    return this.#send({ ...request, tables: [table] }, first);
+    return this.#sender.send({ ...request, tables: [table] }, first);
   }
 
-  /** Sends a request about items. All its tries have the same stamp, and its answer has the time for the next one. */
-  async #stamped(tables, request, nodes) {
-    const stamp = request.mayStamp && this.stamps && "Idempotency-Key" in request.headers && this.#times.next(tables);
-    const began = new Moment();
-    const answer = await this.#send({ ...request, tables, headers: stamp ? { ...request.headers, "Ringfort-Stamp": stamp } : request.headers }, nodes);
-    const time = answer.headers["ringfort-time"];
-    if (time || answer.status < 300 || /^RF-STAMP-/.test(answer.body.code)) this.#times.note(tables, time, began.age);
-    return answer;
-  }
-
-  /** To a node that has the key, when the client routes. */
+  /** To a replica of the key, if the client can reach one. */
   async #ofKey(table, key, request) {
-    const urlsOf = (nodes) => nodes.filter((node) => node.alive).map((node) => `https://${node.client}`);
     await this.#meetTable(table, request);
-    const nodes = this.#nodesOf(table, key, request.method === "PATCH"); // updates at one node share their writes
-    const answer = await this.#stamped([table], { ...request, key }, urlsOf(nodes));
-    const names = answer.headers["ringfort-replicas"]?.split(",") ?? [];
-    const moved = nodes.length !== 0 && !names.every((name) => nodes.some((node) => node.name === name)); // others have the key now
-    if (moved) this.ringDue.set(table, Math.min(this.ringDue.get(table), performance.now() + 1000));
+    const ring = this.rings.get(table), { preferred, replicas } = this.#route(ring, key, request.method === "PATCH");
+    const answer = await this.#sender.send({ ...request, tables: [table], isAboutItems: true }, preferred);
+    const isExpected = (name) => replicas.some((member) => member.name === name) || ring.farNames.includes(name);
+    const hasMoved = replicas.length !== 0 && answer.headers["ringfort-replicas"]?.split(",").every(isExpected) === false;
+    if (hasMoved) this.ringDue.set(table, Math.min(this.ringDue.get(table), performance.now() + 1000));
     return answer;
   }
 
@@ -424,24 +263,35 @@ export class Client {
     return this.#ofKey(table, key, { ...request, isAgreed: true, headers });
   }
 
-  /** `limits` may have a `signal`, and a `timeout` for each try. */
+  /** `limits` may have a `signal`, a `timeout` for each try, and `skipsQueue`. */
   async #write(method, table, key, members, condition, ownKey, limits) {
     const headers = condition ?? idempotencyOf(this.idempotencyKeys, ownKey, [members]);
-    const request = { method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers, ...limits };
+    const request = { operation: method === "POST" ? "put" : "delete", method, path: "/api/v1/item", json: { ...keyOf(key), ...members, table }, headers, ...limits };
     if (condition) return this.#checked(this.#agreed(table, key, request, ownKey));
     const answer = await this.#ofKey(table, key, { ...request, mayStamp: !isGiven(ownKey) });
     return this.#checked(mayFallBack(answer.body, answer.inDoubt) ? this.#ofKey(table, key, request) : answer);
   }
 
   async #get(table, key, consistency, limits) {
-    const answer = await this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params: { ...keyOf(key), table, consistency }, ...limits });
+    const params = { ...keyOf(key), table, consistency };
+    const answer = await this.#ofKey(table, key, { operation: "get", method: "GET", path: "/api/v1/item", params, ...limits });
     return answer.body.code === "RF-ITEM-NOT-FOUND" ? null : itemOf(await this.#checked(answer), key);
   }
 
   async #patch(table, key, params, more, ownKey) {
-    const answer = await this.#agreed(table, key, { method: "PATCH", path: "/api/v1/item", params: { ...keyOf(key), table, ...params }, ...more }, ownKey);
+    const request = { operation: "patch", method: "PATCH", path: "/api/v1/item", params: { ...keyOf(key), table, ...params }, ...more };
+    const answer = await this.#agreed(table, key, request, ownKey);
     await this.#checked(answer);
     return answer.status === 204 ? null : answer.content;
+  }
+
+  /** Sends the document of `patch` or `mergePatch`, with their options. */
+  #patchWith(method, key, bytes, type, options) {
+    const { table, ttl, newTtl, ifVersion, ifExists, returns, idempotencyKey, signal, ...others } = optionsOf(method, options);
+    warnOfOthers(method, others);
+    if (bytes.length === 0) throw new TypeError("the patch is empty; touch() changes only the expiry");
+    const params = { ttl: ttlOf(ttl), new_ttl: ttlOf(newTtl), return: returns }, headers = { ...conditionOf(ifVersion, ifExists), "Content-Type": type };
+    return this.#patch(table ?? this.table, key, params, { bytes, headers, signal }, idempotencyKey);
   }
 
   /** `keys` are those of `list`, as the caller gave them. */
@@ -450,11 +300,13 @@ export class Client {
     // A batch has one stamp, which cannot order two operations on one item.
     const mayStamp = !isGiven(ownKey) && new Set(keys.map((key, i) => `${toBase64(key)} ${tables[i]}`)).size === list.length;
     const headers = idempotencyOf(this.idempotencyKeys, ownKey, list);
-    const request = { method: "POST", path: "/api/v1/batch", json: { operations: list, table, consistency }, headers, mayStamp, signal, key: keys[0] };
-    for (const one of new Set(tables)) await this.#meetTable(one, request);
-    const answer = await this.#stamped([...new Set(tables)], request);
+    const request = { operation: "batch", batchSize: list.length, method: "POST", path: "/api/v1/batch", json: { operations: list, table, consistency }, headers,
+      tables: [...new Set(tables)], isAboutItems: true, mayStamp, signal };
+    for (const one of request.tables) await this.#meetTable(one, request);
+    const answer = await this.#sender.send(request);
     const { results } = await this.#checked(answer);
     const isPassed = (_, i) => mayStamp && mayFallBack(results[i].body, answer.inDoubt);
+    // These operations change their positions, and so their idempotency keys. That is safe only because none of them has taken effect.
     const passed = list.filter(isPassed);
     const again = passed.length === 0 ? [] : await this.#batch(table, passed, keys.filter(isPassed), undefined, headers["Idempotency-Key"], signal)
       .catch((error) => passed.map(() => error)); // the other operations have their results
@@ -463,7 +315,8 @@ export class Client {
   }
 
   async #list(table, params, signal, waitMs) {
-    const request = { method: "GET", path: `/api/v1/tables/${encodeURIComponent(table)}/items`, params, signal, waitMs };
+    const path = `/api/v1/tables/${encodeURIComponent(table)}/items`, isWatch = "wait" in params;
+    const request = { operation: isWatch ? "watch" : "list", method: "GET", path, params, signal, waitMs, skipsQueue: isWatch };
     const lowest = [params.prefix, params.start].filter(isGiven).sort(Buffer.compare).pop(); // lies in the group, if the listing has one
     return lowest?.length ? this.#ofKey(table, lowest, request) : this.#ofTable(table, request);
   }
@@ -471,7 +324,7 @@ export class Client {
   /** Waits for another version than `after`; without that, it is a plain read. The status is 304 when nothing has changed. */
   #next(table, key, after, signal) {
     const params = { ...keyOf(key), table, consistency: "strong", wait: `${WAIT_S}s`, after };
-    return this.#ofKey(table, key, { method: "GET", path: "/api/v1/item", params, waitMs: after ? WAIT_S * 1000 : 0, signal });
+    return this.#ofKey(table, key, { operation: "watch", method: "GET", path: "/api/v1/item", params, waitMs: after ? WAIT_S * 1000 : 0, skipsQueue: true, signal });
   }
 
   /** What a batch has failed to delete gets a request of its own, with all its tries. */
@@ -486,7 +339,7 @@ export class Client {
   /** false: the error has the code `otherwise`, and no try of this call has caused that. */
   async #changeTable(name, request, otherwise) {
     await this.#meetMembers(request);
-    const answer = await this.#send({ ...request, path: `/admin/v1/tables/${encodeURIComponent(name)}`, isRepeatable: true });
+    const answer = await this.#sender.send({ ...request, path: `/admin/v1/tables/${encodeURIComponent(name)}`, changedTable: name, isRepeatable: true });
     return answer.body.code === otherwise ? answer.inDoubt : Boolean(await this.#checked(answer));
   }
 
@@ -539,12 +392,12 @@ export class Client {
   }
 
   async patch(key, patch, options) {
-    const { table, ttl, newTtl, ifVersion, ifExists, returns, idempotencyKey, signal, ...others } = optionsOf("patch", options);
-    warnOfOthers("patch", others);
-    const bytes = toBytes(Array.isArray(patch) || patch?.constructor === Object ? toJson(patch) : patch);
-    if (bytes.length === 0) throw new TypeError("the patch is empty; touch() changes only the expiry");
-    const params = { ttl: ttlOf(ttl), new_ttl: ttlOf(newTtl), return: returns };
-    return this.#patch(table ?? this.table, key, params, { bytes, headers: conditionOf(ifVersion, ifExists), signal }, idempotencyKey);
+    return this.#patchWith("patch", key, toBytes(Array.isArray(patch) || patch?.constructor === Object ? toJson(patch) : patch), "application/json", options);
+  }
+
+  async mergePatch(key, document, options) {
+    const isText = typeof document === "string" || document instanceof ArrayBuffer || ArrayBuffer.isView(document);
+    return this.#patchWith("mergePatch", key, toBytes(isText ? document : toJson(document)), "application/merge-patch+json", options);
   }
 
   async incr(key, by = 1, options = undefined) {
@@ -586,6 +439,7 @@ export class Client {
   async batch(operations, options) {
     const { table, consistency, idempotencyKey, signal, ...others } = optionsOf("batch", options);
     warnOfOthers("batch", others);
+    if (operations.length === 0) return [];
     return this.#batch(table ?? this.table, operations.map(operationOf), operations.map(({ key }) => key), consistency, idempotencyKey, signal);
   }
 
@@ -660,19 +514,19 @@ export class Client {
       delete: (ifVersion, limits) => this.#write("DELETE", table ?? this.table, key, {}, conditionOf(ifVersion), undefined, limits),
       wait: (version, enough) => this.#next(table ?? this.table, key, version, enough),
     };
-    return holdLock(item, { name: String(key), token: randomUUID(), ttlMs: ttlOf(ttl) * 1000, waitMs: Number(wait), signal }, work);
+    return holdLock(item, { name: String(key), token: randomUUID().replaceAll("-", ""), ttlMs: ttlOf(ttl) * 1000, waitMs: Number(wait), signal }, work);
   }
 
   async createTable(name, settings, options) {
     const { signal, ...others } = optionsOf("createTable", options);
     warnOfOthers("createTable", others);
     const json = { version: 1, table: name, ...optionsOf("createTable", settings) }; // JSON is YAML
-    return this.#changeTable(name, { method: "PUT", json, headers: { "If-None-Match": "*" }, signal }, "RF-PRECONDITION-FAILED");
+    return this.#changeTable(name, { operation: "create_table", method: "PUT", json, headers: { "If-None-Match": "*" }, signal }, "RF-PRECONDITION-FAILED");
   }
 
   async dropTable(name, options) {
     const { signal, ...others } = optionsOf("dropTable", options);
     warnOfOthers("dropTable", others);
-    return this.#changeTable(name, { method: "DELETE", signal }, "RF-TABLE-NOT-FOUND");
+    return this.#changeTable(name, { operation: "drop_table", method: "DELETE", signal }, "RF-TABLE-NOT-FOUND");
   }
 }

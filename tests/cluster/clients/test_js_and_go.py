@@ -1,5 +1,10 @@
 """What the tests of all clients cannot show of those for JavaScript and Go: concurrent calls, signals, clocks and numbers.
 The drivers' call `together` makes `n` calls of the kind `each` at once."""
+import contextlib
+import select
+import shutil
+import socket
+import socketserver
 import subprocess
 import threading
 
@@ -7,12 +12,13 @@ import pytest
 from harness.clients import run, silent
 from harness.cluster import ROOT, Cluster, until
 from harness.drivers import GO, GO_ENVIRONMENT, Driver
+from harness.edge import make_cert
 from harness.proxy import Answer, Doors, Proxy, problem
 from harness.transfer import environment
 
 pytestmark = pytest.mark.slow
 both = pytest.mark.parametrize("name", ["js", pytest.param("go", marks=pytest.mark.needs("go"))])
-ITEM = Answer(200, b'{"key": "k", "value": "NQ==", "version": "1"}')
+ITEM = Answer(200, b'{"key": "k", "value": "NQ==", "version": "1", "node": "n1"}')  # also passes as the response to a probe
 
 
 @pytest.fixture(scope="module")
@@ -27,6 +33,54 @@ def in_order(name, cluster, first, second, **more):
 
 def reads(doors):
     return [request for request in doors.seen("GET") if request.route == "item"]
+
+
+@contextlib.contextmanager
+def slow_handshakes(proxy, n_later):
+    """Yields a URL that forwards each connection to the proxy only when `n_later` further connections have been opened."""
+    opened, changed = [], threading.Condition()
+
+    class Relay(socketserver.BaseRequestHandler):
+        def handle(self):
+            with changed:
+                opened.append(self)
+                number = len(opened)
+                changed.notify_all()
+                changed.wait_for(lambda: len(opened) >= number + n_later)
+            with contextlib.suppress(OSError), socket.create_connection(proxy.server_address) as behind:
+                peers = {self.request: behind, behind: self.request}
+                while data := (ready := select.select(peers, [], [])[0][0]).recv(65536):
+                    peers[ready].sendall(data)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as server:
+        server.daemon_threads = True
+        threading.Thread(target=server.serve_forever, args=(0.05,)).start()
+        try:
+            yield f"https://127.0.0.1:{server.server_address[1]}"
+        finally:
+            server.shutdown()
+
+
+@both
+@pytest.mark.parametrize("n_later", [1, 2])
+def test_a_slow_handshake_is_raced_and_not_abandoned(four, name, n_later):
+    """A client that kept only its newest connections, or opened no others, would never connect. The write has no idempotency key, and is sent once."""
+    with Proxy(four) as proxy, slow_handshakes(proxy, n_later) as url, Driver(name, four, urls=[url], timeout=600) as store:
+        assert store("put", key=f"raced/{name}", value="1", w=1) == "1"
+        assert len(proxy.requests) == 1
+
+
+@both
+def test_a_rejected_certificate_is_replaced_at_once(four, name, tmp_path):
+    """The node rejects an expired certificate before it reads the request, so the write is not in doubt."""
+    files = make_cert(four.dir, "ringfort://dev/role/admin", tmp_path / "client", days=-1)
+    valid = make_cert(four.dir, "ringfort://dev/role/admin", tmp_path / "valid")
+    with Driver(name, four, urls=[four.nodes[0].url], token=None, client_cert=str(files[0]), client_key=str(files[1]), tries=1, hedging=False) as store:
+        line = store.ask("put", key=f"expired/{name}", value="1")
+        assert line["outcome"] == "not_applied", line
+        for new, old in zip(valid, files, strict=True):
+            shutil.copy(new, old)
+        assert store("put", key=f"expired/{name}", value="1") == "1"
 
 
 @both
@@ -63,7 +117,7 @@ def test_without_hedging_a_call_waits(four, name):
 
 @both
 def test_retries_have_a_budget_while_all_nodes_are_overloaded(four, name):
-    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], hedging=False) as store:
         proxy.rule = lambda _: problem(503, "RF-OVERLOADED", retryable=True)
         assert store("together", each="get", n=50, key="k") == ["RF-OVERLOADED"] * 50
         assert len(proxy.requests) <= 50 + 105
@@ -78,7 +132,7 @@ def test_a_node_comes_back_by_a_probe(four, name):
         first.probe_rule = lambda _: ITEM
         assert store("batch", key="batch", value="1") == ["", "RF-ITEM-NOT-FOUND"]
         until(lambda: store("put", key="back", value="1") and first.requests[-1].route == "item", "it gets calls again")
-        assert first.probes[-1].query["key"].startswith("ba"), "a role may be limited to a prefix"
+        assert first.probes[-1].target == "/api/v1/probe?table=default", "it names no key, since a role may be limited to a prefix"
 
 
 @both
@@ -103,7 +157,7 @@ def test_a_cancelled_lock_is_given_back(four, name):
 @both
 def test_a_touch_stays_in_doubt(four, name):
     """Go's HTTP library would repeat it unseen, since it has a key and no body. The refusal names no outcome."""
-    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url]) as store:
+    with Proxy(four) as proxy, Driver(name, four, urls=[proxy.url], hedging=False) as store:
         store("get", key="k")
         proxy.rule = lambda _: None if len(proxy.requests) == 2 else problem(401, "RF-UNAUTHENTICATED", retryable=False)
         assert store.ask("touch", key="k", ttl=9)["outcome"] == "unknown"
@@ -132,6 +186,57 @@ def test_js_numbers_are_exact_or_an_error(four):
         for (const value of [2 ** 53, [NaN], undefined]) show(await why(store.putJson("id", value)));
     """) == ["RF-NUMBER-INEXACT applied", "1800000000000000002", "RF-NUMBER-INEXACT", 2 ** 53 - 1, True, str(-2 ** 53 - 1), [0.12345678901234566, 1e300],
              str(1800000000000000003 + 2 ** 53), *["TypeError"] * 3]
+
+
+def test_js_reuses_connections(four):
+    """A node can respond before Node has reported the request as written. Such a connection is kept too."""
+    [n_opened] = run(four, """
+        const tls = (await import("node:tls")).default, { connect } = tls, client = new Client(store.urls[0], { ...options, hedging: false, timeout: 600000 });
+        let opened = 0;
+        tls.connect = (given) => (opened++, connect(given));
+        await Promise.all(Array.from({ length: 16 }, async () => { for (let i = 0; i < 50; i++) await client.get("none"); }));
+        show(opened);""")
+    assert n_opened <= 64
+
+
+def test_js_queue(four):
+    """A call whose token function hangs takes the only place. The lock is renewed and released all the same, and waiting calls keep their order."""
+    assert run(four, """
+        let unblock, blocks = false;
+        const token = () => (blocks ? new Promise((done) => ([blocks, unblock] = [false, () => done(options.token)])) : options.token);
+        const client = new Client(store.urls, { ...options, token, maxConnections: 1 }), strong = { consistency: "strong" }, calls = [];
+        const until = async (holds) => { while (!await holds()) await new Promise((done) => setTimeout(done, 20)); };
+        await client.lock("js-queue", async () => {
+          const { version } = await store.get("js-queue", strong);
+          blocks = true;
+          calls.push(client.get("none"), ...[1, 2, 3].map(() => client.incr("js-queue-order")));
+          await client.put("js-queued", "1", { signal: AbortSignal.timeout(50) }).catch((error) => show(error.writeOutcome));
+          await until(async () => (await store.get("js-queue", strong)).version !== version);
+        }, { ttl: 15 });
+        show(await store.get("js-queue", strong));
+        unblock();
+        show(...await Promise.all(calls), await store.get("js-queued", strong));""") == ["not_applied", None, None, 1, 2, 3, None]
+
+
+def test_js_token_function_that_fails(four):
+    assert run(four, """
+        const failing = new Client(store.urls, { ...options, token: () => Promise.reject(new Error("sealed")) });
+        await failing.put("k", "1").catch((error) => show(error.writeOutcome, error.cause.message));
+        const hanging = new Client(store.urls, { ...options, token: () => new Promise(() => undefined) }), ending = new AbortController();
+        setTimeout(() => ending.abort("enough"), 10);
+        await hanging.get("k", { signal: ending.signal }).catch(show);""") == ["not_applied", "sealed", "enough"]
+
+
+def test_js_names(four):
+    """An address that refuses or is silent costs no try, even without hedging, and a lookup that hangs does not hold up the other URLs."""
+    port = four.nodes[0].port
+    with socket.create_server(("127.0.0.3", port)):
+        assert run(four, f"const port = {port};" + """
+            const found = ["127.0.0.2", "127.0.0.3", "127.0.0.1"].map((address) => ({ address }));
+            (await import("node:dns")).promises.lookup = async (host) => (host === "localhost" ? found : new Promise(() => undefined));
+            Math.random = () => 0.5; // keeps lists in their order
+            const client = new Client([`https://hangs.test:${port}`, `https://localhost:${port}`], { ...options, tries: 1, hedging: false, timeout: 600000 });
+            show(await client.dropTable("none"));""") == [False]
 
 
 def test_js_signals(four):
@@ -168,7 +273,7 @@ def test_js_writes_after_a_sleep(four):
     """A ttl does not count from a stamp of before, and a write is not repeated when its key may be forgotten."""
     with Proxy(four) as proxy:
         proxy.rule = lambda request: None if request.method == "DELETE" else request.forward()
-        assert run(four, SLEEP + f"const client = new Client('{proxy.url}', options);" + """
+        assert run(four, SLEEP + f"const client = new Client('{proxy.url}', {{ ...options, hedging: false }});" + """
             await client.get("slept");
             sleep(12000);
             await client.put("slept", "1", { ttl: 10 });

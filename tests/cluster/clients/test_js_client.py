@@ -130,7 +130,7 @@ def test_siblings(carts):  # noqa: F811
 
 @pytest.mark.scenario
 def test_routes():
-    """D21: with `route`, eventual reads meet a node that has the key: no node asks another one. Keys of every length."""
+    """D21: eventual reads go to a replica, so no node asks another one. With one URL, that needs `route`. Keys of every length."""
     keys = ["k" * length for length in (*range(1, 20), 64, 65, 128, 129, 200, 240)]
     read = f"for (const key of {json.dumps(keys)}) show((await store.get(key)).value.toString());"
     with Cluster(5) as big:
@@ -139,9 +139,10 @@ def test_routes():
         for key in keys:
             assert big.nodes[0].put(key, key, w=3).status_code == 201
         before = asked()
-        assert run(big, read, route=True, hedging=False) == keys
+        one_url = "store.urls.length = 1;"
+        assert run(big, one_url + read, route=True, hedging=False) == run(big, read, hedging=False) == keys
         assert asked() == before
-        assert run(big, read) == keys
+        assert run(big, one_url + read) == keys
         assert asked() > before, "without it they do"
 
 
