@@ -56,7 +56,7 @@ class Caller(Protocol):
 
 def _is_outage(response: Response) -> bool:
     """True if every operation of a batch failed temporarily. A node that is partitioned from its peers still returns 200 for a batch."""
-    results = response.body.get("results", ())
+    results = response.body["results"]
     return bool(results) and all(one["status"] in (503, 504) and one["body"].get("retryable") for one in results)
 
 
@@ -371,7 +371,7 @@ class Call:
     def _is_final(self, response: Response, took_s: float) -> bool:
         if response.status_code == 304:  # an early 304 means that the node is shutting down
             return self._left <= 0 or took_s >= self._request.wait_s / 2
-        return not response.body.get("retryable") and not _is_outage(response)
+        return not response.body.get("retryable") and not ("results" in response.body and _is_outage(response))
 
     def _keep(self, response: Response, rank: int) -> None:
         """Keeps the most informative failure. A proxy's page ranks lowest, followed by a node that is out of service."""

@@ -73,8 +73,8 @@ def encode(url: str, method: str, path: str, params: dict[str, Any], body: Any, 
         headers.setdefault("Content-Type", "application/json")
         headers["Content-Length"] = str(len(content))
     query = "&".join([f"{name}={_quote(value)}" for name, value in params.items()])
-    lines = "".join([f"{name}: {value}\r\n" for name, value in headers.items()])
-    return f"{method} {node.path}{path}{'?' if query else ''}{query} HTTP/1.1\r\n{lines}\r\n".encode() + content
+    lines = "\r\n".join(map(": ".join, headers.items()))
+    return f"{method} {node.path}{path}{'?' if query else ''}{query} HTTP/1.1\r\n{lines}\r\n\r\n".encode() + content
 
 
 @dataclasses.dataclass

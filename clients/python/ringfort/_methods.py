@@ -253,8 +253,10 @@ class _Methods:
 
     def _get(self, table: str | None, key: Key, consistency: str | None, prepares_write: bool = False) -> Steps[Item | None]:
         table = self._table_or_default(table)
-        params = {**_key(key), "table": table, **_some(consistency=consistency)}
-        response = yield from self._of_key(table, key, Request("GET", "/api/v1/item", params, prepares_write=prepares_write))
+        params = {**_key(key), "table": table}
+        if consistency is not None:
+            params["consistency"] = consistency
+        response = yield from self._of_tables([table], Request("GET", "/api/v1/item", params, key=key, prepares_write=prepares_write))
         if response.status_code == 404 and response.body.get("code") == "RF-ITEM-NOT-FOUND":
             return None
         return _item(_checked(response), key)

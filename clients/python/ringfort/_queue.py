@@ -38,8 +38,10 @@ class Queue:
     def leave(self, place: Place) -> None:
         """Ends a request, whether it was admitted or is still waiting, and admits the next one."""
         with self._lock:
-            self._waiting.pop(place, None)
-            self._admitted.discard(place)
+            if place.is_admitted:
+                self._admitted.discard(place)
+            else:
+                self._waiting.pop(place, None)
             if not self._waiting or len(self._admitted) >= self._limit:
                 return
             first, _ = self._waiting.popitem(last=False)

@@ -47,11 +47,8 @@ class Routes:
         self._urls_of: dict[str, list[str]] = {}  # by a member's client address, for the members that the client may use
         self.names.track(urls)
 
-    def _update_addresses(self) -> None:
-        self.names.refresh()
+    def _derive_urls(self) -> None:
         version, expand = self.names.version, self.names.expand
-        if version is self._version:
-            return
         given = [address for url in self.urls for address in expand(url)]
         urls_of, endpoints = {}, {url: _endpoints(url) for url in given}
         for member in self._members:
@@ -72,7 +69,8 @@ class Routes:
 
     def urls_for(self, request: Request) -> list[str]:
         """Returns the URLs that may receive the request, in order of preference. There are none until a name has been resolved."""
-        self._update_addresses()
+        if self.names.version is not self._version:
+            self._derive_urls()
         urls, region = [*request.nodes, *self._all], self._regions.get(request.table)
         return urls if region is None else [url for url in urls if self._nodes.of[url].region == region] or self._unplaced_or(urls)
 
@@ -90,7 +88,8 @@ class Routes:
             self._advertised = [_url_of(node) for node in self._members if node.get("region") == ring.get("region")]
             self.due[""] = time.monotonic() + RING_S
         self.names.track([*self.urls, *(map(_url_of, self._members) if self._uses_advertised else ())])
-        self._update_addresses()
+        self.names.refresh()
+        self._derive_urls()
 
     def _take_ring(self, table: str, response: Response) -> None:
         ring = response.body
@@ -142,9 +141,10 @@ class Routes:
     def _await_first_name(self) -> Steps[None]:
         """Waits briefly for the lookup of the first URL, which is the preferred one and may decide the client's region."""
         for seconds in NAME_PAUSES_S:
-            if self.names.is_new(self.urls[0], sum(NAME_PAUSES_S)):
-                yield Pause(seconds)
-        self._update_addresses()
+            if not self.names.is_new(self.urls[0], sum(NAME_PAUSES_S)):
+                break
+            yield Pause(seconds)
+        self._derive_urls()
 
     def _prefer_replicas(self, request: Request, ring: Ring) -> None:
         if not self._uses_advertised and ring.universal.issuperset(self._urls_of):
@@ -160,8 +160,8 @@ class Routes:
 
     def prepare(self, request: Request, tables: list[str]) -> Steps[None]:
         """Sets the request's `table`, `tables` and `nodes`. Updates and conditional writes need no region, because a `local` table rejects them."""
-        self._update_addresses()
-        if not self.names.expand(self.urls[0]) or not self._given:
+        self.names.refresh()
+        if self.names.version is not self._version:
             yield from self._await_first_name()
         request.tables = tables
         for table in tables:
