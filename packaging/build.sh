@@ -55,6 +55,11 @@ make_clients() {
     (cd "$work/js" && npm pack --no-update-notifier --pack-destination "$out")
 }
 
+make_jar() {
+    tools/build_java.sh
+    cp "build/maven/repository/ringfort/ringfort-client/$version/ringfort-client-$version.jar" "$out"
+}
+
 rm -rf "$out" "$work"
 mkdir -p "$out" "$work"
 echo "== packing (build/packaging.log)"
@@ -64,5 +69,6 @@ make_tree
 make_tarball
 if command -v dh >/dev/null; then make_debs; else echo "no Debian packages: this system has no debhelper" >&3; fi
 make_clients
+if command -v mvn >/dev/null; then make_jar; else echo "no Java client: this system has no Maven" >&3; fi
 (cd "$out" && sha256sum -- * >"$work/SHA256SUMS" && mv "$work/SHA256SUMS" .)
 printf '%s\n' build/packages/* >&3

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy, ruff, shellcheck, ESLint, clippy and go vet on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on those of them
-that are no tests. Usage: lint_new.py [FILE...]; without files it takes all.
+"""Runs clang-tidy, ruff, shellcheck, ESLint, clippy, go vet and javac -Xlint on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on
+those of them that are no tests. Usage: lint_new.py [FILE...]; without files it takes all.
 RF_ANALYZER=off leaves out the static analyzer, which takes nine tenths of clang-tidy's time."""
 import functools
 import hashlib
@@ -43,6 +43,11 @@ def language(path: str) -> str:
     return ".sh" if re.match(rb"#!.*\b(ba)?sh\b", first) else ".py" if re.match(rb"#!.*python", first) else ""
 
 
+def project_of(path: str) -> str:
+    """The directory of the Maven project that has this file."""
+    return str(next(folder for folder in pathlib.Path(path).parents if (folder / "pom.xml").exists()))
+
+
 def plan(paths: list[str]) -> list[Run]:
     def written_in(*suffixes: str, tests: bool = True) -> list[str]:
         return [path for path in paths if language(path) in suffixes and (tests or not path.startswith("tests/"))]
@@ -52,6 +57,7 @@ def plan(paths: list[str]) -> list[Run]:
             Run(["shellcheck", "--external-sources", "--format", "gcc"], written_in(".sh")),
             Run(["tools/lint_rust.sh"], written_in(".rs")),
             Run(["tools/lint_go.sh"], written_in(".go")),
+            Run(["tools/build_java.sh"], sorted({project_of(path) for path in written_in(".java")})),
             Run(ESLINT, written_in(".js", ".mjs")),
             Run(TSC, written_in(".js", ".mjs", ".ts", tests=False)),
             *(Run(TIDY, [path]) for path in written_in(".c", ".h"))]

@@ -88,11 +88,14 @@ def lose_a_success(proxy):
 
 def check(sources, programs, cluster):
     def client(name, **more):
-        return CliDriver(cluster, programs=programs, **more) if name == "cli" else DriverOf(sources, name, cluster, **more)
+        if name == "cli":
+            return CliDriver(cluster, programs=programs, **more)
+        return Driver(name, cluster, **more) if sources == ROOT else DriverOf(sources, name, cluster, **more)
+    names = [*(name for name in CLIENTS if (sources / "clients" / name).exists()), "cli"]
     node, has_incr = cluster.nodes[-1], serves_incr(sources, cluster)
     until(lambda: "Ringfort-Time" in node.get("none").headers, "the nodes know each other's release")
     check_commands(programs, cluster)
-    for name in (*CLIENTS, "cli"):
+    for name in names:
         with client(name) as store:
             check_items(store, node, f"of-{name}", has_incr)
             if name != "cli":
@@ -107,7 +110,7 @@ def check(sources, programs, cluster):
             assert node.value(f"once-{name}", consistency="strong") == b"1"
         print(f"{name}: all calls work, and an increment whose answer is lost counts once", flush=True)
     cluster.nodes[0].kill()
-    for name in (*CLIENTS, "cli"):
+    for name in names:
         with client(name) as store:
             check_items(store, node, f"later-{name}", has_incr)
         print(f"{name}: it works without its first node", flush=True)

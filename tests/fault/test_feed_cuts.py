@@ -74,7 +74,7 @@ def test_the_shell_reader_keeps_an_exact_copy(tmp_path):
             wait_for_copy(tmp_path, change(cluster, 7))
 
 
-@pytest.mark.needs("go")
+@pytest.mark.needs("go", "java")
 def test_the_shipped_readers_say_that_their_only_node_is_cut_off():
     """Their time stands still. With more URLs they go on."""
     need_namespaces()

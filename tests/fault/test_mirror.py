@@ -11,7 +11,7 @@ from harness.feeds import Readers, listed
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.settings(SHORT_DEATH, SHORT_TIMEOUT)]
 TABLES = {"plain": "", "siblings": "conflict: {plugin: conflict-siblings}", "counters": "conflict: {plugin: conflict-crdt, options: {type: counter}}"}
 
 

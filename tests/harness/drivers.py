@@ -10,7 +10,7 @@ import threading
 from harness.clients import options
 from harness.cluster import ROOT, until
 
-CLIENTS = ["python", "js", "go"]
+CLIENTS = ["python", "js", "go", "java"]
 GO = "go"
 GO_ENVIRONMENT = {"PATH": os.environ["PATH"], "GOCACHE": str(ROOT / "build/go/cache"), "GOPATH": str(ROOT / "build/go/path"), "GOPROXY": "off",
                   "GOFLAGS": "-buildvcs=false", "CGO_ENABLED": "0"}
@@ -24,6 +24,19 @@ def go_driver():
         fcntl.flock(lock, fcntl.LOCK_EX)
         subprocess.run([GO, "build", "-o", program], cwd=ROOT / "tests/clients/go", env=GO_ENVIRONMENT, check=True)
     return program
+
+
+@functools.cache
+def java():
+    """The command for a class of tests/clients/java. The options make the JVM start sooner and use less processor time."""
+    subprocess.run([ROOT / "tools/build_java.sh", "tests/clients/java"], check=True)
+    built = ROOT / "build/java"
+    return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", f"{built / 'classes'}:{(built / 'classpath').read_text()}"]
+
+
+def command_of(name):
+    scripts = {"python": [sys.executable, ROOT / "tests/clients/driver.py"], "js": ["node", ROOT / "tests/clients/driver.mjs"]}
+    return [go_driver()] if name == "go" else [*java(), "Driver"] if name == "java" else scripts[name]
 
 
 class Printer:
@@ -61,9 +74,7 @@ class Driver(Printer):
     """`wrapper` is a command that starts the driver, such as `prlimit`. The other keyword arguments are options of the client."""
 
     def __init__(self, name, cluster, variables=None, wrapper=(), **more):
-        command = [go_driver()] if name == "go" else ["node", ROOT / "tests/clients/driver.mjs"] if name == "js" else \
-            [sys.executable, ROOT / "tests/clients/driver.py"]
-        super().__init__([*wrapper, *command, json.dumps(options(cluster, **more))],
+        super().__init__([*wrapper, *command_of(name), json.dumps(options(cluster, **more))],
                          {**os.environ, **(variables or {}), "PYTHONPATH": str(ROOT / "clients/python")})
         self.name, self.n_taken = name, 0
 

@@ -24,7 +24,7 @@ def test_files_and_versions():
     """There are five packages, with the same release as the chart."""
     version = re.search(r"project\(ringfort VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     checked = run("sha256sum", "--check", "SHA256SUMS", cwd=PACKAGES).splitlines()
-    assert len(checked) == 5 and all(version in line for line in checked), checked
+    assert len(checked) == 6 and all(version in line for line in checked), checked
     chart = yaml.safe_load((ROOT / "packaging/helm/ringfort/Chart.yaml").read_text())
     assert chart["version"] == chart["appVersion"] == version
 

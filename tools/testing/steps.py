@@ -76,7 +76,7 @@ def soak(name: str, arguments: str, tools: tuple[str, ...] = ()) -> Step:
     return Step(name, f"tools/soak.sh {arguments}", ("release",), tools)
 
 
-LINTERS = ("clang", "rust", "go", "linters", "ruff", "eslint")
+LINTERS = ("clang", "rust", "go", "java", "linters", "ruff", "eslint")
 CLUSTER_TOOLS = (*LINTERS, "c++", "chromium", "haproxy", "nginx", "prometheus", "shells", "npm", "schemathesis", "moto", "openapi-python-client",
                  "openapi-typescript", "jq", "sphinx", "gdb", "perf")
 IMAGE, CHART, ELSEWHERE = (f"tests/packages/test_{name}.py" for name in ("image", "chart", "elsewhere"))
@@ -104,7 +104,7 @@ ADDED_BY_RELEASE = {
     "abi": [suite("abi", ("abi",), IN_FULL, tools=("clang", "c++"), workers=0)],
     "cluster": [*in_parts(2, "cluster", ("cluster",), IN_FULL, "dev", "", CLUSTER_TOOLS),
                 *(on_engine(f"sanitized-{engine}", engine, "sample", "dev") for engine in ENGINES)],
-    "fault": [suite("fault", ("fault",), IN_FULL, tools=("go", "jq"))],
+    "fault": [suite("fault", ("fault",), IN_FULL, tools=("go", "java", "jq"))],
     "sim": [Step("sim", "tools/test_sim.sh full", ("release",))],
     "fuzz": [Step("fuzz", "tools/test_fuzz.sh", ("fuzz fuzzers",), ("clang",))],
     "clang": [Step("clang", "./dev build clang", tools=("clang",)), LINT],
@@ -117,13 +117,13 @@ ADDED_BY_RELEASE = {
               Step("large-sim", "tools/test_sim.sh sanitized", ("dev programs", "release"))],
     "tsan": in_parts(4, "tsan", ("cluster",), WITHOUT_TOOLS, "tsan", TSAN_LEAVES_OUT, (), TSAN_WORKERS),
     "packages": [installed("debs", "".join(f"--ignore {file} " for file in (IMAGE, CHART, ELSEWHERE, KUBERNETES, AARCH64)) + "tests/packages",
-                           ("npm",)),
+                           ("npm", "java")),
                  installed("containers", f"{IMAGE} {CHART}", ("podman", "helm", "docker-compose")),
                  Step("kubernetes", f"{PYTEST} {KUBERNETES}", tools=("helm", "etcd", "kubernetes")),
                  Step("elsewhere", f"{PYTEST} {ELSEWHERE}", ("release",), ("systems",))],
     "aarch64": [unit("aarch64-unit", "aarch64"), Step("aarch64-nodes", f"{PYTEST} {AARCH64}", ("quick programs", "aarch64 programs"), ("aarch64",))],
     "timing": [Step("timing", "tools/soak.sh timing", ("release",), (), FOLDERS, "timing")],
-    "upgrade": [soak("upgrade-0.4", "upgrade"), soak("clients-0.4", "clients", ("go",)), soak("racks-0.4", "racks", ("jq",)),
+    "upgrade": [soak("upgrade-0.4", "upgrade"), soak("clients-0.4", "clients", ("go", "java")), soak("racks-0.4", "racks", ("jq",)),
                 soak("old-releases", "releases")],
     "fleet": [soak("fleet", "fleet")],
     "seeds": [soak("seeds", "sim 300")],

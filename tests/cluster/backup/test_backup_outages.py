@@ -64,7 +64,7 @@ def test_eventual_listings_need_one_replica(five):
         assert node.request("GET", f"/api/v1/tables/default/items?consistency={wrong}").status_code == 400
 
 
-@pytest.mark.needs("go")
+@pytest.mark.needs("go", "java")
 def test_the_clients_list_eventually(five):
     with without(five, *five.nodes[3:]):
         for name in CLIENTS:

@@ -13,7 +13,7 @@ from harness.proxy import Request, problem
 from harness.settings import NO_CHANGE_LOG, SHORT_TIMEOUT
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow]
 NUMBERS = itertools.count()
 GRACE_S = 8  # the least that SHORT_TIMEOUT allows
 DOWN = problem(503, "RF-QUORUM-UNAVAILABLE", retryable=True)

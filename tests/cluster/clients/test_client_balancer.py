@@ -7,7 +7,7 @@ from harness.balancer import tcp_balancer
 from harness.drivers import CLIENTS, Driver
 from harness.proxy import Doors, Proxy, Request, problem
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 
 
 def no_quorum(_):

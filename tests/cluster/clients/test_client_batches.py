@@ -6,7 +6,7 @@ from harness.drivers import CLIENTS, Driver
 from harness.proxy import Proxy, problem
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 
 
 def test_a_batch_for_a_rate_limited_table_is_stored_whole(shared, name):

@@ -12,7 +12,7 @@ from harness.proxy import Proxy, Request
 from harness.tables import make_table
 from harness.transfer import lines, run
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow]
 each_client = pytest.mark.parametrize("name", CLIENTS)
 
 

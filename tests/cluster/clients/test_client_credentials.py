@@ -9,7 +9,7 @@ from harness.edge import make_cert
 from harness.proxy import Proxy, problem
 from harness.rights import new_token, revoke_token
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 each_source = pytest.mark.parametrize("source", ["token_file", "token_from"])
 
 

@@ -9,7 +9,7 @@ from harness.proxy import Doors, Request, problem, refusing_keys
 from harness.regions import replication
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 NUMBERS = itertools.count()
 
 

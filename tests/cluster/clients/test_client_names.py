@@ -8,7 +8,7 @@ from harness.proxy import Doors
 
 NAME = "db.test"
 UNSHARE = ["unshare", "--map-root-user", "--mount"]
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS),
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS),
               pytest.mark.skipif(subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0,
                                  reason="mount namespaces need root here")]
 

@@ -8,7 +8,7 @@ from harness.cluster import Node, each, until
 from harness.drivers import CLIENTS, Driver
 from harness.proxy import Doors, Proxy
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 
 
 def test_a_burst_needs_few_descriptors(shared, name):

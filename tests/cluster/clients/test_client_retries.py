@@ -3,7 +3,7 @@ import pytest
 from harness.drivers import CLIENTS, Driver
 from harness.scenarios import SCENARIOS, TRIES, play, scenario_site
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")

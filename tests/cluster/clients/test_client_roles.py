@@ -8,7 +8,7 @@ from harness.drivers import CLIENTS, Driver
 from harness.proxy import Doors, Proxy
 from harness.rights import new_token, set_role
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 
 
 @pytest.fixture(scope="module")

@@ -4,7 +4,7 @@ from harness.cluster import Cluster, until
 from harness.drivers import CLIENTS, Driver
 from harness.tables import make_table
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 KEYS = [f"key-{i}" for i in range(40)]
 
 

@@ -5,7 +5,7 @@ import pytest
 from harness.drivers import CLIENTS, Driver
 from harness.proxy import Doors, Proxy, problem
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
 
 
 def only_request(store):
