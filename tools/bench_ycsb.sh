@@ -10,12 +10,9 @@ shift
 bench_options --seconds 3 "$@"
 [[ $seconds =~ ^[1-9][0-9]*$ ]] || { echo "YCSB runs for whole seconds, at least one" >&2; bench_usage; }
 [[ $only =~ ^[Ee]?$ ]] || bench_usage
-command -v mvn >/dev/null || { echo "YCSB needs Java 25 and Maven 3.10 in the PATH" >&2; exit 1; }
+"$here/build_java.sh" bench/ycsb
 bench_begin
 sources=$here/../bench/ycsb built=$here/../build/ycsb
-
-mvn --batch-mode --quiet --file "$sources/pom.xml" -Dmaven.repo.local="$built/repository" compile >"$work/maven.log" 2>&1 ||
-    { cat "$work/maven.log" >&2; exit 1; }
 
 bench_up --nodes 3
 printf 'version: 1\ntable: usertable\n' >"$work/usertable.yaml"

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- `mvn compile` writes the classes, and the list of the libraries that they need, to build/ycsb. -->
+<!-- tools/build_java.sh writes the classes, and the list of the libraries that they need, to build/ycsb. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>ringfort</groupId>
@@ -13,7 +13,7 @@
 
   <dependencies>
     <dependency><groupId>site.ycsb</groupId><artifactId>core</artifactId><version>0.17.0</version></dependency>
-    <dependency><groupId>org.apache.httpcomponents.client5</groupId><artifactId>httpclient5</artifactId><version>5.7</version></dependency>
+    <dependency><groupId>ringfort</groupId><artifactId>ringfort-client</artifactId><version>0.5.0</version></dependency>
     <dependency><groupId>org.codehaus.jackson</groupId><artifactId>jackson-mapper-asl</artifactId><version>1.9.4</version></dependency> <!-- as in YCSB -->
     <dependency><groupId>redis.clients</groupId><artifactId>jedis</artifactId><version>8.0.2</version></dependency>
     <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.20</version></dependency>

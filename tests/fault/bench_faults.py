@@ -16,12 +16,14 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 import requests
+from harness.balancer import tcp_balancer
 from harness.cli_driver import CliDriver
 from harness.cluster import ROOT, attempt, until
-from harness.drivers import CLIENTS, Driver, Printer
-from harness.netlib import BRIDGE, NamespacedCluster, inside, run
+from harness.drivers import CLIENTS, Driver, Printer, command_of
+from harness.netlib import BRIDGE, DOMAIN, NamespacedCluster, inside, run
 
 FAULTS = ("none", "killed", "frozen", "no-clients", "no-peers", "slow")
+SETUPS = ("urls", "balancer", "dns")
 CALLS = {"get": {}, "put": {"value": "v" * 100}, "incr": {"by": 1}}
 SHIPPED = {"cluster.gossip_interval": "1s", "cluster.dead_after": "10s", "limits.request_timeout": "2s"}  # the tests have others
 ETCD, ETCD_DRIVER = ROOT / "build/go/etcd", ROOT / "build/go/etcd-driver"
@@ -32,12 +34,11 @@ DEADLINE_S = 5  # as in bench/etcd
 class PromptDriver(Driver):
     """It hands an answer over at once, where the tests look from time to time."""
 
-    def __init__(self, name, cluster, command=None):
+    def __init__(self, name, cluster, command=None, urls=None):
         self.answers = queue.SimpleQueue()
         if command:
             Printer.__init__(self, command, {})
         else:  # with URLs as an argument, a client begins with a random one
-            urls = [node.url for node in cluster.nodes]
             super().__init__(name, cluster, {"RINGFORT_URL": urls[0], "RINGFORT_URLS": ",".join(urls)}, urls=None)
 
     def gather(self):
@@ -51,14 +52,34 @@ class PromptDriver(Driver):
         return json.loads(line)
 
 
-class Ringfort:
-    clients = (*CLIENTS, "cli")
+class OnePortCluster(NamespacedCluster):
+    """All nodes have the same client port, so that one DNS name can stand for them."""
 
-    def __init__(self, cluster):
-        self.cluster = cluster
+    def connect(self, node):
+        node.port, node.url = self.port, f"https://{self.host(node.number)}:{self.port}"
+        super().connect(node)
+
+
+@contextlib.contextmanager
+def urls_of(setup, cluster):
+    """Yields what the clients are given. Names are in an /etc/hosts that only this process and its children see."""
+    hosts, path = [cluster.host(node.number) for node in cluster.nodes], cluster.dir / "hosts"
+    if not path.exists():
+        path.write_text(f"127.0.0.1 localhost balancer.{DOMAIN}\n" + "".join(f"{host} nodes.{DOMAIN}\n" for host in hosts))
+        run("mount", "--bind", path, "/etc/hosts")
+    if setup == "balancer":
+        with tcp_balancer(cluster.dir, [cluster.port] * len(hosts), hosts) as url:
+            yield [url.replace("127.0.0.1", f"balancer.{DOMAIN}")]
+    else:
+        yield [f"https://nodes.{DOMAIN}:{cluster.port}"] if setup == "dns" else [node.url for node in cluster.nodes]
+
+
+class Ringfort:
+    def __init__(self, cluster, urls, clients):
+        self.cluster, self.urls, self.clients = cluster, urls, clients
 
     def driver(self, client):
-        return CliDriver(self.cluster) if client == "cli" else PromptDriver(client, self.cluster)
+        return CliDriver(self.cluster, self.urls) if client == "cli" else PromptDriver(client, self.cluster, urls=self.urls)
 
     def requests(self):
         return sum(node.metric("ringfort_http_requests_total") for node in self.cluster.nodes)
@@ -220,7 +241,9 @@ def show(fault, client, *figures):
     print(f"{fault:11}{client:7}" + "".join(f"{one:>13}" for one in figures), flush=True)
 
 
-def report(system, options):
+def report(system, setup, options):
+    print(f"== {setup}")
+    show("fault", "client", "calls", "failed", "over 250 ms", *(f"longest {call}" for call in CALLS), " extra requests")
     system.settle()
     for fault in options.only or FAULTS:
         groups = [[client] for client in system.clients] if fault == "none" else [system.clients]
@@ -230,12 +253,14 @@ def report(system, options):
             for error, count in row["errors"].most_common(3):
                 print(f"    {count} times: {error}")
             if options.json:
-                print(json.dumps(row), file=options.json, flush=True)
+                print(json.dumps({**row, "setup": setup}), file=options.json, flush=True)
 
 
 def main():
     parser = argparse.ArgumentParser(prog="./dev bench faults", description=__doc__)
     parser.add_argument("--only", action="append", choices=FAULTS, help="this fault; may be repeated")
+    parser.add_argument("--setup", action="append", choices=SETUPS, help="how clients find Ringfort's nodes; may be repeated")
+    parser.add_argument("--client", action="append", choices=(*CLIENTS, "cli"), help="this client of Ringfort; may be repeated")
     parser.add_argument("--system", choices=("ringfort", "etcd"), help="only this one")
     parser.add_argument("--seconds", type=float, default=11, help="of each fault; the default outlasts cluster.dead_after")
     parser.add_argument("--nodes", type=int, choices=range(3, 9), default=3, help="of Ringfort")
@@ -248,14 +273,19 @@ def main():
             if subprocess.run(["go", "build", "-buildvcs=false", "-o", program, package], cwd=ROOT / "bench/etcd", check=False).returncode != 0:
                 sys.exit("etcd does not build: it needs the Go of bench/etcd/go.mod in the PATH, and downloads its sources; or use --system ringfort")
         print(run(ETCD, "--version").stdout.splitlines()[0])
-    show("fault", "client", "calls", "failed", "over 250 ms", *(f"longest {call}" for call in CALLS), " extra requests")
-    with NamespacedCluster(nodes=options.nodes, settings=SHIPPED) as cluster:
-        if options.system != "etcd":
-            report(Ringfort(cluster), options)
+    clients = options.client or (*CLIENTS, "cli")
+    for name in set(clients) & set(CLIENTS):
+        command_of(name)  # builds may download libraries, which the bridge's namespace cannot reach
+    os.unshare(os.CLONE_NEWNS)
+    run("mount", "--make-rprivate", "/")
+    with OnePortCluster(nodes=options.nodes, settings=SHIPPED) as cluster:
+        for setup in (options.setup or SETUPS) if options.system != "etcd" else ():
+            with urls_of(setup, cluster) as urls:
+                report(Ringfort(cluster, urls, clients), setup, options)
         if options.system != "ringfort":
             cluster.cli("dev", "down", "--keep")
             with contextlib.closing(Etcd(cluster)) as etcd:
-                report(etcd, options)
+                report(etcd, "etcd", options)
 
 
 main()

@@ -26,10 +26,12 @@ def is_listening(port):
 
 
 @contextlib.contextmanager
-def tcp_balancer(folder, ports):
-    """Yields the URL of a round-robin balancer for these loopback ports. It has no health checks, like one that has not noticed a failure yet."""
+def tcp_balancer(folder, ports, hosts=None):
+    """Yields the URL of a round-robin balancer for these ports, which are on loopback unless `hosts` has their addresses. It has no health checks,
+    like one that has not noticed a failure yet."""
+    servers = zip(hosts or ["127.0.0.1"] * len(ports), ports, strict=True)
     port, config = free_ports(1), folder / "haproxy.cfg"
-    config.write_text(CONFIG.format(port=port) + "".join(f"    server s{one} 127.0.0.1:{one}\n" for one in ports))
+    config.write_text(CONFIG.format(port=port) + "".join(f"    server s{i} {host}:{one}\n" for i, (host, one) in enumerate(servers)))
     with subprocess.Popen(["/usr/sbin/haproxy", "-db", "-f", config], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
             until(lambda: is_listening(port), "HAProxy listens")

@@ -18,6 +18,7 @@ from harness.faultlib import idle, ready
 
 _numbers = itertools.count(os.getpid() % 200)
 BRIDGE = 253  # the number of the bridge, as if it were a node
+DOMAIN = "cluster.test"  # the nodes' certificates are valid for all names in it
 SEEDS_MAX = 16
 CLONE_NEWNET = 0x40000000
 
@@ -113,7 +114,7 @@ class NamespacedCluster(Cluster):
                                      *(self.neighbour(other) for other in (*range(self.room), BRIDGE) if other != node.number)])
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-days", "30",
             "-config", "/dev/null", "-subj", f"/CN={node.name}", "-CA", self.dir / "ca.crt", "-CAkey", self.dir / "ca.key",
-            "-addext", f"subjectAltName=URI:ringfort://dev/node/{node.name},IP:{host}",
+            "-addext", f"subjectAltName=URI:ringfort://dev/node/{node.name},IP:{host},DNS:*.{DOMAIN}",
             "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-keyout", node.dir / "node.key", "-out", node.dir / "node.crt")
 
     def launch(self, node):

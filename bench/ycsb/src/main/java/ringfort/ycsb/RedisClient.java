@@ -36,7 +36,7 @@ public final class RedisClient extends DB {
         }
         try {
             redis = new Jedis(HostAndPort.from(address), DefaultJedisClientConfig.builder()
-                    .sslOptions(Tls.trustingForRedis(getProperties().getProperty("redis.ca")))
+                    .sslOptions(Tls.trusting(getProperties().getProperty("redis.ca")))
                     .timeoutMillis(2 * WAIT_MILLIS)
                     .build());
         } catch (JedisException e) {

@@ -1,30 +1,23 @@
 package ringfort.ycsb;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.io.IOException;
-import java.net.URLEncoder;
-import java.util.Base64;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
-import java.util.UUID;
 import java.util.Vector;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.LongAdder;
-import org.apache.hc.client5.http.config.ConnectionConfig;
-import org.apache.hc.client5.http.impl.classic.CloseableHttpClient;
-import org.apache.hc.client5.http.impl.classic.HttpClients;
-import org.apache.hc.client5.http.impl.io.PoolingHttpClientConnectionManagerBuilder;
-import org.apache.hc.client5.http.ssl.DefaultClientTlsStrategy;
-import org.apache.hc.core5.http.ContentType;
-import org.apache.hc.core5.http.Header;
-import org.apache.hc.core5.http.HttpStatus;
-import org.apache.hc.core5.http.io.support.ClassicRequestBuilder;
-import org.apache.hc.core5.io.CloseMode;
-import org.codehaus.jackson.JsonNode;
-import org.codehaus.jackson.map.ObjectMapper;
+import ringfort.Client;
+import ringfort.ClientBuilder;
+import ringfort.Consistency;
+import ringfort.Item;
+import ringfort.ListOptions;
+import ringfort.RingfortException;
+import ringfort.UpdateOptions;
 import site.ycsb.ByteArrayByteIterator;
 import site.ycsb.ByteIterator;
 import site.ycsb.DB;
@@ -32,46 +25,34 @@ import site.ycsb.DBException;
 import site.ycsb.Status;
 import site.ycsb.workloads.CoreWorkload;
 
-/**
- * The YCSB binding for Ringfort; bench/README.md lists its properties. YCSB makes one instance for each thread, and each has one
- * connection to one node. A failed request is not repeated, so that YCSB counts it.
- */
+/** The YCSB binding for Ringfort; bench/README.md lists its properties. YCSB makes one instance for each thread, and all share one client. */
 public final class RingfortClient extends DB {
-    private static final int TIMEOUT_SECONDS = 30;
     private static final int REPORTED_FAILURES = 10;
-    private static final int TIME_KEPT_SECONDS = 60;
-    private static final int PAGE_MAX = 1000;
-    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final UpdateOptions PERSISTENT = new UpdateOptions().tries(10_000); // a Zipfian key is contended by many threads
     private static final LongAdder SCANNED = new LongAdder();
-    private static final AtomicInteger INSTANCES = new AtomicInteger();
     private static final AtomicInteger FAILURES = new AtomicInteger();
+    private static Client shared;
+    private static int instances;
 
-    private CloseableHttpClient http;
-    private String url;
-    private String token;
-    private String readQuery;
+    private Client client;
+    private Consistency consistency;
     private boolean writesAllFields;
     private boolean merges;
-    private boolean sendsKeys;
     private int groups;
-    private long nodeMicros; // the last Ringfort-Time, or 0. A run of YCSB has one table
-    private long notedNanos;
-    private long lastStamp;
-
-    private record Answer(int code, String etag, byte[] body) {}
 
     private interface Operation {
         Status run() throws IOException;
     }
 
+    /** Ends an update whose record does not exist. */
+    private static final class Missing extends RuntimeException {
+        private static final long serialVersionUID = 1;
+    }
+
     @Override
     public void init() throws DBException {
-        String urls = setting("ringfort.urls", "RINGFORT_URL");
-        if (urls == null || !urls.matches("https://[^,\\s]+(,\\s*https://[^,\\s]+)*")) {
-            throw new DBException("ringfort.urls must be a list such as https://a:7443,https://b:7443");
-        }
-        String consistency = getProperties().getProperty("ringfort.consistency");
-        if (consistency != null && !consistency.matches("strong|eventual")) {
+        String level = getProperties().getProperty("ringfort.consistency");
+        if (level != null && !level.matches("strong|eventual")) {
             throw new DBException("ringfort.consistency must be strong or eventual");
         }
         String groupCount = getProperties().getProperty("ringfort.groups", "0");
@@ -79,59 +60,82 @@ public final class RingfortClient extends DB {
             throw new DBException("ringfort.groups must be a number");
         }
         groups = Integer.parseInt(groupCount);
-        String[] nodes = urls.split("/?,\\s*|/$");
-        url = nodes[INSTANCES.getAndIncrement() % nodes.length];
-        token = setting("ringfort.token", "RINGFORT_TOKEN");
-        readQuery = consistency == null ? "" : "?consistency=" + consistency;
+        consistency = level == null ? null : Consistency.valueOf(level.toUpperCase(Locale.ROOT));
         writesAllFields = Boolean.parseBoolean(getProperties().getProperty(CoreWorkload.WRITE_ALL_FIELDS_PROPERTY));
         merges = flag("ringfort.merge", false);
-        sendsKeys = flag("ringfort.idempotency", true);
-        http = HttpClients.createMinimal(PoolingHttpClientConnectionManagerBuilder.create()
-                .setTlsSocketStrategy(new DefaultClientTlsStrategy(Tls.trusting(setting("ringfort.ca", "RINGFORT_CA"))))
-                .setDefaultConnectionConfig(ConnectionConfig.custom()
-                        .setConnectTimeout(TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                        .setSocketTimeout(TIMEOUT_SECONDS, TimeUnit.SECONDS)
-                        .build())
-                .build());
-        try { // connects now, so that the handshake is no part of the first operation's latency
-            send(ClassicRequestBuilder.get(url + "/health/live"));
-        } catch (IOException e) {
-            throw new DBException("cannot reach " + url, e);
+        try {
+            synchronized (RingfortClient.class) {
+                client = shared = shared == null ? connect() : shared;
+                instances++;
+            }
+            // Connects now, so that the handshake is no part of the first operation's latency.
+            client.table(getProperties().getProperty(CoreWorkload.TABLENAME_PROPERTY, CoreWorkload.TABLENAME_PROPERTY_DEFAULT)).get(keyOf("none"));
+        } catch (IllegalArgumentException | RingfortException e) {
+            throw new DBException(e.getMessage(), e);
         }
+    }
+
+    private Client connect() throws DBException {
+        int threads = Integer.parseInt(getProperties().getProperty(site.ycsb.Client.THREAD_COUNT_PROPERTY, "1"));
+        ClientBuilder builder = Client.builder().maxConnections(threads).idempotencyKeys(flag("ringfort.idempotency", true));
+        property("ringfort.urls").ifPresent(builder::urls);
+        property("ringfort.token").ifPresent(builder::token);
+        property("ringfort.ca").map(Path::of).ifPresent(builder::ca);
+        return builder.build();
     }
 
     @Override
     public void cleanup() {
-        http.close(CloseMode.GRACEFUL);
-        if (INSTANCES.decrementAndGet() == 0 && SCANNED.sum() != 0) { // YCSB does not look at what a scan returns
-            System.out.println("[SCAN], Records, " + SCANNED.sum());
+        synchronized (RingfortClient.class) {
+            if (--instances == 0) {
+                shared.close();
+                shared = null;
+                if (SCANNED.sum() != 0) { // YCSB does not look at what a scan returns
+                    System.out.println("[SCAN], Records, " + SCANNED.sum());
+                }
+            }
         }
     }
 
     @Override
     public Status read(String table, String key, Set<String> fields, Map<String, ByteIterator> result) {
         return perform(() -> {
-            Answer answer = send(ClassicRequestBuilder.get(item(table, key) + readQuery));
-            if (answer.code() == HttpStatus.SC_OK) {
-                result.putAll(select(answer.body(), fields));
+            Optional<Item> item = consistency == null ? client.table(table).get(keyOf(key)) : client.table(table).get(keyOf(key), consistency);
+            if (item.isEmpty()) {
+                return Status.NOT_FOUND;
             }
-            return status(answer);
+            result.putAll(select(item.get().value(), fields));
+            return Status.OK;
         });
     }
 
     @Override
     public Status insert(String table, String key, Map<String, ByteIterator> values) {
-        return perform(() -> status(write(put(item(table, key), bytesOf(values)))));
+        return perform(() -> {
+            client.table(table).put(keyOf(key), Records.encode(bytesOf(values)));
+            return Status.OK;
+        });
     }
 
+    /** Without merging, it replaces some fields by a read-modify-write, which keeps what other clients write to the other fields meanwhile. */
     @Override
     public Status update(String table, String key, Map<String, ByteIterator> values) {
-        return writesAllFields || merges ? insert(table, key, values) : perform(() -> change(item(table, key), bytesOf(values)));
+        if (writesAllFields || merges) {
+            return insert(table, key, values);
+        }
+        Map<String, byte[]> changed = bytesOf(values);
+        return perform(() -> {
+            client.table(table).update(keyOf(key), item -> withFields(item.orElseThrow(Missing::new), changed), PERSISTENT);
+            return Status.OK;
+        });
     }
 
     @Override
     public Status delete(String table, String key) {
-        return perform(() -> status(write(ClassicRequestBuilder.delete(item(table, key)))));
+        return perform(() -> {
+            client.table(table).delete(keyOf(key));
+            return Status.OK;
+        });
     }
 
     @Override
@@ -140,19 +144,9 @@ public final class RingfortClient extends DB {
             report("scans need ringfort.groups, and a table with key_groups");
             return Status.NOT_IMPLEMENTED;
         }
-        String range = items(table) + "?values=true&prefix=" + escape(prefixOf(start)) + "&start=" + escape(prefixOf(start) + start);
         return perform(() -> {
-            String cursor = "";
-            while (cursor != null && result.size() < count) {
-                Answer answer = send(ClassicRequestBuilder.get(range + "&limit=" + Math.min(count - result.size(), PAGE_MAX) + cursor));
-                if (answer.code() != HttpStatus.SC_OK) {
-                    return status(answer);
-                }
-                JsonNode page = JSON.readTree(answer.body());
-                for (JsonNode item : page.path("items")) {
-                    result.add(select(Base64.getDecoder().decode(item.path("value").asText()), fields));
-                }
-                cursor = page.has("cursor") ? "&cursor=" + escape(page.get("cursor").asText()) : null;
+            for (Item item : client.table(table).items(new ListOptions().prefix(prefixOf(start)).start(keyOf(start)).values().limit(count)).toList()) {
+                result.add(select(item.value(), fields));
             }
             SCANNED.add(result.size());
             return Status.OK;
@@ -169,25 +163,18 @@ public final class RingfortClient extends DB {
         return selected;
     }
 
-    /** Replaces some fields. The condition keeps what other clients write to the other fields meanwhile. */
-    private Status change(String item, Map<String, byte[]> changed) throws IOException {
-        long start = System.nanoTime();
-        Answer written;
-        do {
-            Answer read = send(ClassicRequestBuilder.get(item + "?consistency=strong"));
-            if (read.code() != HttpStatus.SC_OK) {
-                return status(read);
-            }
-            Map<String, byte[]> fields = Records.decode(read.body());
+    private static byte[] withFields(Item item, Map<String, byte[]> changed) {
+        try {
+            Map<String, byte[]> fields = Records.decode(item.value());
             fields.putAll(changed);
-            written = send(put(item, fields).addHeader("If-Match", read.etag()));
-        } while (written.code() == HttpStatus.SC_PRECONDITION_FAILED
-                && System.nanoTime() - start < TimeUnit.SECONDS.toNanos(TIMEOUT_SECONDS));
-        return status(written);
+            return Records.encode(fields);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
     }
 
-    private String setting(String property, String variable) {
-        return getProperties().getProperty(property, System.getenv(variable));
+    private Optional<String> property(String name) {
+        return Optional.ofNullable(getProperties().getProperty(name));
     }
 
     private boolean flag(String property, boolean fallback) throws DBException {
@@ -198,21 +185,13 @@ public final class RingfortClient extends DB {
         return Boolean.parseBoolean(value);
     }
 
-    private String item(String table, String key) {
-        return items(table) + "/" + escape(prefixOf(key) + key);
-    }
-
-    private String items(String table) {
-        return url + "/api/v1/tables/" + escape(table) + "/items";
+    private String keyOf(String key) {
+        return prefixOf(key) + key;
     }
 
     /** The key's group and the delimiter. */
     private String prefixOf(String key) {
         return groups == 0 ? "" : Math.floorMod(key.hashCode(), groups) + "/";
-    }
-
-    private static String escape(String segment) {
-        return URLEncoder.encode(segment, UTF_8).replace("+", "%20");
     }
 
     private static Map<String, byte[]> bytesOf(Map<String, ByteIterator> values) {
@@ -221,64 +200,19 @@ public final class RingfortClient extends DB {
         return fields;
     }
 
-    private static ClassicRequestBuilder put(String item, Map<String, byte[]> fields) throws IOException {
-        return ClassicRequestBuilder.put(item).setEntity(Records.encode(fields), ContentType.APPLICATION_OCTET_STREAM);
-    }
-
-    /** Writes as the shipped clients do: with an idempotency key, and with a stamp if the table has offered its time. */
-    private Answer write(ClassicRequestBuilder request) throws IOException {
-        if (!sendsKeys) {
-            return send(request);
-        }
-        request.addHeader("Idempotency-Key", UUID.randomUUID().toString());
-        long sinceMicros = (System.nanoTime() - notedNanos) / 1000;
-        if (nodeMicros != 0 && sinceMicros < TimeUnit.SECONDS.toMicros(TIME_KEPT_SECONDS)) {
-            lastStamp = Math.max(nodeMicros + sinceMicros, lastStamp + 1);
-            Answer answer = send(request.addHeader("Ringfort-Stamp", Long.toString(lastStamp)));
-            if (answer.code() != HttpStatus.SC_CONFLICT || !new String(answer.body(), UTF_8).contains("\"RF-STAMP-PASSED\"")) {
-                return answer;
-            }
-            request.removeHeaders("Ringfort-Stamp");
-        }
-        return send(request);
-    }
-
-    private Answer send(ClassicRequestBuilder request) throws IOException {
-        if (token != null) {
-            request.setHeader("Authorization", "Bearer " + token);
-        }
-        return http.execute(request.build(), response -> {
-            Header time = response.getFirstHeader("Ringfort-Time");
-            if (time != null) {
-                nodeMicros = Long.parseLong(time.getValue());
-                notedNanos = System.nanoTime();
-            }
-            Header etag = response.getFirstHeader("ETag");
-            byte[] body = response.getEntity() == null ? new byte[0] : response.getEntity().getContent().readAllBytes();
-            return new Answer(response.getCode(), etag == null ? null : etag.getValue(), body);
-        });
-    }
-
-    private static Status status(Answer answer) {
-        if (answer.code() / 100 == 2) {
-            return Status.OK;
-        }
-        String problem = new String(answer.body(), UTF_8);
-        if (answer.code() == HttpStatus.SC_NOT_FOUND && problem.contains("\"RF-ITEM-NOT-FOUND\"")) {
-            return Status.NOT_FOUND;
-        }
-        report(answer.code() + " " + problem.strip());
-        return switch (answer.code()) {
-            case HttpStatus.SC_UNAUTHORIZED, HttpStatus.SC_FORBIDDEN -> Status.FORBIDDEN;
-            case HttpStatus.SC_TOO_MANY_REQUESTS, HttpStatus.SC_SERVICE_UNAVAILABLE -> Status.SERVICE_UNAVAILABLE;
-            default -> Status.ERROR;
-        };
-    }
-
     private static Status perform(Operation operation) {
         try {
             return operation.run();
-        } catch (IOException e) {
+        } catch (Missing _) {
+            return Status.NOT_FOUND;
+        } catch (RingfortException e) {
+            report(e.getMessage());
+            return switch (e.status()) {
+                case 401, 403 -> Status.FORBIDDEN;
+                case 429, 503 -> Status.SERVICE_UNAVAILABLE;
+                default -> Status.ERROR;
+            };
+        } catch (IOException | UncheckedIOException e) {
             report(e.toString());
             return Status.ERROR;
         }

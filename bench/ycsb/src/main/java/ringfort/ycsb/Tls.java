@@ -9,26 +9,15 @@ import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
-import javax.net.ssl.SSLContext;
-import org.apache.hc.core5.ssl.SSLContexts;
 import redis.clients.jedis.SslOptions;
 import site.ycsb.DBException;
 
-/** The TLS settings of both bindings. */
+/** The TLS settings of the Redis binding. */
 final class Tls {
     private Tls() {}
 
-    /** Trusts the certificates in a PEM file, or those of the system if caFile is null. */
-    static SSLContext trusting(String caFile) throws DBException {
-        try {
-            return caFile == null ? SSLContext.getDefault() : SSLContexts.custom().loadTrustMaterial(read(caFile), null).build();
-        } catch (IOException | GeneralSecurityException e) {
-            throw new DBException("cannot read the certificates in " + caFile, e);
-        }
-    }
-
-    /** The same for Jedis, which takes only an encoded trust store. */
-    static SslOptions trustingForRedis(String caFile) throws DBException {
+    /** Trusts the certificates in a PEM file, or those of the system if caFile is null. Jedis takes only an encoded trust store. */
+    static SslOptions trusting(String caFile) throws DBException {
         if (caFile == null) {
             return SslOptions.builder().build();
         }
