@@ -1,4 +1,4 @@
-"""All clients play the table of scenarios in harness/scenarios.py. Hedging is disabled, since the table lists every attempt, and a slow machine would add some."""
+"""All clients play the table of scenarios in harness/scenarios.py. Hedging is off: the table lists every attempt, and a slow machine would add some."""
 import pytest
 from harness.drivers import CLIENTS, Driver
 from harness.scenarios import SCENARIOS, TRIES, play, scenario_site
