@@ -62,6 +62,7 @@ struct rf_exchange *rf_exchange_new(struct rf_http_conn *http)
     exchange->host = http->host;
     exchange->conn = http;
     exchange->number = ++http->host->clients->request_number;
+    exchange->previous = http->last;
     if (http->last == NULL) {
         http->first = exchange;
     } else {
@@ -171,12 +172,8 @@ static void leave(struct rf_exchange *at)
 void rf_exchange_end(struct rf_exchange *exchange)
 {
     struct rf_http_conn *http = exchange->conn;
-    struct rf_exchange  *before = NULL;
-    for (struct rf_exchange *at = http->first; at != exchange; at = at->next) {
-        before = at;
-    }
-    *(before == NULL ? &http->first : &before->next) = exchange->next;
-    http->last = http->last == exchange ? before : http->last;
+    *(exchange->previous == NULL ? &http->first : &exchange->previous->next) = exchange->next;
+    *(exchange->next == NULL ? &http->last : &exchange->next->previous) = exchange->previous;
     http->n_exchanges--;
     rf_operations_uncount(exchange);
     detach(exchange);

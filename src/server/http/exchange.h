@@ -69,7 +69,7 @@ struct rf_exchange {
     uint32_t              magic;
     struct rf_shard_host *host;
     struct rf_http_conn  *conn;                     /* NULL when the client is gone */
-    struct rf_exchange   *next;                     /* on its connection, in order */
+    struct rf_exchange   *previous, *next;          /* on its connection, in order */
     struct rf_exchange   *next_orphan, **orphan_at; /* in clients.orphans of the host; else NULL */
     /* Operations on items: an array of n_ops. A handler with a single operation uses `one`. Later requests of the connection look
      * at them: they share a cache line with `next`. */

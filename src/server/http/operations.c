@@ -330,10 +330,15 @@ void rf_operations_start_waiting(struct rf_http_conn *http)
             continue;
         }
         for (uint32_t i = 0; i < at->n_ops; i++) {
-            if (at->ops[i].state == RF_OP_WAITING && !must_wait(&at->ops[i])) {
+            if (at->ops[i].state != RF_OP_WAITING) {
+                continue;
+            }
+            if (!must_wait(&at->ops[i])) {
                 rf_assert(http->n_waiting != 0);
                 http->n_waiting--;
                 start(&at->ops[i]);
+            } else if (!http->protocol->in_order) {
+                return; /* it lacks room for its response, and so do the thousands that may follow */
             }
         }
     }
