@@ -294,7 +294,12 @@ func (c *call) fail(failed *try) {
 		c.retryDue = time.Now().Add(c.backOff() + min(time.Duration(seconds)*time.Second, c.config.Timeout))
 		return
 	}
-	c.blame(failed.node)
+	isOverloaded := answer.trouble().Code == "RF-OVERLOADED"
+	if isOverloaded { // the idle connections stay, since handshakes would add to the load
+		c.breaker.avoid(failed.node)
+	} else {
+		c.blame(failed.node)
+	}
 	nodes := c.nodesFor(c.r)
 	if !failed.isSent() && c.continuesTry(failed, nodes) {
 		return
@@ -303,7 +308,7 @@ func (c *call) fail(failed *try) {
 	if !areAllAvoided && c.failures == 1 {
 		rest = 0
 	}
-	if areAllAvoided && answer.trouble().Code == "RF-OVERLOADED" && c.triesLeft > 0 && !c.retries.take() {
+	if areAllAvoided && isOverloaded && c.triesLeft > 0 && !c.retries.take() {
 		c.triesLeft = 0
 	}
 	c.retryDue = time.Now().Add(rest)

@@ -138,6 +138,20 @@ func TestQueue(t *testing.T) {
 	}
 }
 
+// With a limit below the number of nodes, each node keeps one idle connection, so that routing costs no handshakes.
+func TestIdleLimit(t *testing.T) {
+	needCluster(t)
+	store := must(New(Config{MaxConnections: 1}))
+	secure := store.credentials.current.Load().tls
+	first, second := newName(os.Getenv("RINGFORT_URL")).nodes[0], newName(os.Getenv("RINGFORT_URL")).nodes[0]
+	for _, one := range []*connection{must(connect(background, first, secure)), must(connect(background, first, secure)), must(connect(background, second, secure))} {
+		store.pool.put(one)
+	}
+	if store.pool.take(first, secure) == nil || store.pool.take(second, secure) == nil || store.pool.take(first, secure) != nil {
+		t.Error("the pool does not have one connection to each node")
+	}
+}
+
 func TestTokenFuncThatFails(t *testing.T) {
 	needCluster(t)
 	sealed := errors.New("sealed")

@@ -42,8 +42,8 @@ type Config struct {
 	Tries int
 	// Timeout limits each attempt. Default: 10 seconds.
 	Timeout time.Duration
-	// MaxConnections limits the requests in flight, over all nodes, and the idle connections. Further requests wait in order, until their
-	// context ends. Watches, change feeds and the renewal and release of locks do not count. Default: 64.
+	// MaxConnections limits the requests in flight, over all nodes. Further requests wait in order, until their context ends.
+	// Watches, change feeds and the renewal and release of locks do not count. Default: 64.
 	MaxConnections int
 	// Route also uses the addresses that the cluster advertises, so that requests always go directly to the key's replicas, and the client
 	// keeps working even if the nodes in URLs are gone. By default, the client prefers a replica among URLs.

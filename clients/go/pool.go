@@ -89,13 +89,24 @@ func (p *pool) put(one *connection) {
 		go one.Close()
 		return
 	}
-	if len(p.idle) == p.idleMax {
-		go p.idle[0].Close()
-		p.idle = slices.Delete(p.idle, 0, 1)
-	}
 	one.idleSince = thisMoment()
-	if p.idle = append(p.idle, one); p.sweeper == nil {
+	if p.idle = append(p.idle, one); len(p.idle) > p.idleMax {
+		p.evict()
+	}
+	if p.sweeper == nil {
 		p.sweeper = time.AfterFunc(idleTimeout, p.sweep)
+	}
+}
+
+// evict closes the oldest idle connection that is not the only one to its node. Otherwise, with
+// a limit below the number of nodes, most routed calls would need a handshake. The caller holds the mutex.
+func (p *pool) evict() {
+	for i, old := range p.idle {
+		if slices.ContainsFunc(p.idle[i+1:], func(other *connection) bool { return other.node == old.node }) {
+			go old.Close()
+			p.idle = slices.Delete(p.idle, i, i+1)
+			return
+		}
 	}
 }
 

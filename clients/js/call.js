@@ -413,11 +413,13 @@ export class Call {
       this.#retryDue = performance.now() + this.#backOff() + Math.min(askedMs, this.#sender.settings.timeout);
       return;
     }
-    this.#blame(node);
+    const isOverloaded = (answer?.body.results?.[0].body ?? answer?.body)?.code === "RF-OVERLOADED";
+    if (isOverloaded) this.#breaker.avoid(node); // the idle connections stay, since handshakes would add to the load
+    else this.#blame(node);
     const nodes = this.#nodes();
     if (!isSent && this.#continuesTry(failed, nodes)) return;
-    const restMs = this.#backOff(), areAllAvoided = this.#breaker.areAllAvoided(nodes), { code } = answer?.body.results?.[0].body ?? answer?.body ?? {};
-    if (areAllAvoided && code === "RF-OVERLOADED" && this.#triesLeft > 0 && !this.#breaker.retries.take()) this.#triesLeft = 0;
+    const restMs = this.#backOff(), areAllAvoided = this.#breaker.areAllAvoided(nodes);
+    if (areAllAvoided && isOverloaded && this.#triesLeft > 0 && !this.#breaker.retries.take()) this.#triesLeft = 0;
     this.#retryDue = performance.now() + (!areAllAvoided && this.#failures === 1 ? 0 : restMs);
   }
 

@@ -82,11 +82,17 @@ export class Pool {
    * @param {Connection} one */
   put(one) {
     if (one.tls !== this.#tls || !isUsable(one)) return void one.socket.destroy();
-    if (this.#idle.length >= this.#idleMax) this.#idle.shift()?.socket.destroy();
     one.socket.on("data", destroy).unref();
     one.idleSince = new Moment();
-    this.#idle.push(one);
+    if (this.#idle.push(one) > this.#idleMax) this.#evict();
     if (!this.#isSweeping) this.#sweep();
+  }
+
+  /** Closes the oldest idle connection that is not the only one to its node. Otherwise, with a limit below
+   * the number of nodes, most routed calls would need a handshake. */
+  #evict() {
+    const at = this.#idle.findIndex((old) => this.#idle.some((other) => other !== old && other.node === old.node));
+    if (at >= 0) this.#idle.splice(at, 1)[0].socket.destroy();
   }
 
   #sweep() {

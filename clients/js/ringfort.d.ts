@@ -44,8 +44,8 @@ export interface Options {
   tries?: number;
   /** Milliseconds for each try. Default: 10,000. */
   timeout?: number;
-  /** The most requests in flight, over all nodes, and the most idle connections. Further requests wait in order, until their `signal` is
-   * aborted. Watches, change feeds and the renewal and release of locks do not count. Default: 64. */
+  /** The most requests in flight, over all nodes. Further requests wait in order, until their `signal` is aborted.
+   * Watches, change feeds and the renewal and release of locks do not count. Default: 64. */
   maxConnections?: number;
   /** Also use the addresses that the cluster advertises, so that requests always go directly to the key's replicas, and the client
    * outlives the nodes of its URLs. By default, the client prefers a replica among its URLs. */

@@ -199,6 +199,17 @@ def test_js_reuses_connections(four):
     assert n_opened <= 64
 
 
+def test_js_keeps_an_idle_connection_to_each_node(four):
+    """With a limit below the number of nodes, routing would otherwise cost a handshake for most calls."""
+    [n_opened] = run(four, """
+        const tls = (await import("node:tls")).default, { connect } = tls;
+        let opened = 0;
+        tls.connect = (given) => (opened++, connect(given));
+        for (let i = 0; i < 200; i++) await store.get(`none-${i}`);
+        show(opened);""", maxConnections=1, route=True, hedging=False)
+    assert n_opened <= 40
+
+
 def test_js_queue(four):
     """A call whose token function hangs takes the only place. The lock is renewed and released all the same, and waiting calls keep their order."""
     assert run(four, """
