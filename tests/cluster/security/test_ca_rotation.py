@@ -74,13 +74,17 @@ class Load:
                 numbers.append(driver("incr", key="count", by=1))
 
     def deploy(self):
-        """Starts new instances with the current files, and then stops the old ones."""
+        """Starts new instances with copies of the current files, and then stops the old ones. Clients read their files again, so without the
+        copies they would get each new certificate as soon as it is issued."""
         ended, self.is_over, self.current = self.is_over, threading.Event(), []
         former = list(self.threads)
-        certificate = {"RINGFORT_CLIENT_CERT": str(self.site / "clients/app.crt"), "RINGFORT_CLIENT_KEY": str(self.site / "clients/app.key")}
+        folder = self.site.with_name(f"deployment-{len(self.threads)}")
+        shutil.copytree(self.site / "clients", folder)
+        shutil.copy(self.site / "ca.crt", folder)
+        certificate = {"RINGFORT_CLIENT_CERT": str(folder / "app.crt"), "RINGFORT_CLIENT_KEY": str(folder / "app.key")}
         for name in CLIENTS:
             for variables in (certificate, {"RINGFORT_TOKEN": self.fleet.token}):
-                driver = Driver(name, self.fleet, variables, ca=str(self.site / "ca.crt"), token=None)
+                driver = Driver(name, self.fleet, variables, ca=str(folder / "ca.crt"), token=None)
                 self.current.append([])
                 self.threads.append(self.pool.submit(self.count, driver, self.is_over, self.current[-1]))
         self.numbers += self.current
