@@ -113,6 +113,9 @@ static enum rf_rc identify(struct rf_exchange *exchange, char ret_detail[200])
         return RF_UNAUTHENTICATED;
     }
     exchange->role = rf_tokens_role(&auth->tokens, role);
+    if (exchange->role == NULL && rf_shard_view(exchange->host->shard) == NULL) {
+        return RF_STARTING; /* nor does it know the roles */
+    }
     if (exchange->role == NULL) {
         snprintf(ret_detail, 200, "the cluster has no role '%s'", role);
         return RF_FORBIDDEN;

@@ -14,6 +14,7 @@ import requests
 from harness.cluster import BIN, has_ended, until, user_files
 from harness.edge import Process, Raw, make_cert, one_node, reconfigure, start_fails
 from harness.preload import preloaded
+from harness.rights import Client
 from harness.settings import NO_DEATH, SHORT_DEATH, with_settings
 
 LIMITS = {"limits.header_timeout": "1s", "limits.body_timeout": "1s", "limits.idle_timeout": "2s"}
@@ -544,6 +545,8 @@ def test_ready_has_the_reason(cluster):
         assert reason == "cluster_state_lost" and "cluster.seeds" in detail
         assert n1.request("GET", "/health/live").status_code == 200
         assert n1.put("k", "v").json()["code"] == "RF-STARTING"
+        certified = Client(cluster, cert=tuple(map(str, make_cert(cluster.dir, "ringfort://dev/role/app", cluster.dir / "app"))))
+        assert certified.item(n1, "GET", "k").json()["code"] == "RF-STARTING", "it does not know the roles of the cluster yet"
         assert n1.status()["state"] == "cluster_state_lost"
         for node in (n2, n3):
             node.start()
