@@ -1,11 +1,10 @@
 """Clusters from `ringfort init` on networks with IPv4, IPv6 or both, whose DNS changes or falls silent (docs/operating.md)."""
 import json
-import sys
 import time
 
 import pytest
 from harness.cluster import BIN, ROOT, until
-from harness.drivers import Printer, go_driver
+from harness.drivers import Printer, command_of
 from harness.lan import Lan, address
 from harness.settings import SHORT_DEATH
 
@@ -35,11 +34,9 @@ def check_bench(lan):
 
 def check_client(lan, name):
     """It gets one node's URL, and the others from the ring. It stamps its writes, and sends each to a replica."""
-    command = {"python": lambda: [sys.executable, ROOT / "tests/clients/driver.py"], "js": lambda: ["node", ROOT / "tests/clients/driver.mjs"],
-               "go": lambda: [go_driver()]}[name]()
     first = "https://" + lan.nodes[0].ask("/api/v1/ring")["nodes"][0]["client"]
     options = {"urls": [first], "token": (lan.dir / "token").read_text().strip(), "ca": str(lan.dir / "ca.crt"), "route": True, "tries": 1}
-    with Printer(lan.hub.inside(*command, json.dumps(options)), {**lan.environment, "PYTHONPATH": str(ROOT / "clients/python")}) as client:
+    with Printer(lan.hub.inside(*command_of(name), json.dumps(options)), {**lan.environment, "PYTHONPATH": str(ROOT / "clients/python")}) as client:
         client.process.stdin.write("".join(json.dumps({"call": "put", "key": key, "value": name}) + "\n" for key in KEYS))
         client.process.stdin.flush()
         until(lambda: len(client.lines) == len(KEYS) or client.has_ended(), "the client has written")
@@ -101,7 +98,7 @@ def test_ipv6_alone(host):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["python", "js", pytest.param("go", marks=pytest.mark.needs("go"))])
+@pytest.mark.parametrize("name", ["python", "js", pytest.param("go", marks=pytest.mark.needs("go")), pytest.param("java", marks=pytest.mark.needs("java"))])
 @pytest.mark.parametrize("network", ["IPv6 addresses", "silent IPv6"])
 def test_clients(name, network):
     with Lan(3, families=(4, 6) if network == "silent IPv6" else (6,)) as lan:

@@ -399,14 +399,17 @@ final class Call {
             rest += Math.min(Math.min(Math.max(0, response.numberHeader("Retry-After")), 86_400) * Moment.SECOND, request.scope.timeout());
             mayReuse = open.isEmpty();
         } else if (request.only == null) {
+            boolean isOverloaded = response != null && response.code().equals("RF-OVERLOADED");
             node.avoid();
-            cluster.pool.discard(node);
+            if (!isOverloaded) { // handshakes would add to the load
+                cluster.pool.discard(node);
+            }
             if (node.origin.nodes().stream().allMatch(other -> other.isAvoided)) {
                 node.origin.expire();
             }
             boolean areAllAvoided = cluster.router.nodesFor(request).stream().allMatch(other -> other.isAvoided);
             rest = !areAllAvoided && failures == 1 ? 0 : rest;
-            if (areAllAvoided && response != null && response.code().equals("RF-OVERLOADED") && triesLeft > 0 && !cluster.pace.retries.take()) {
+            if (areAllAvoided && isOverloaded && triesLeft > 0 && !cluster.pace.retries.take()) {
                 triesLeft = 0;
             }
         }

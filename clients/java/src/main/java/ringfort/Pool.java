@@ -56,11 +56,23 @@ final class Pool {
         connection.idleSince = Moment.current();
         idle.addFirst(connection);
         if (idle.size() > size) {
-            idle.removeLast().close();
+            evict();
         }
         if (!isSweeping) {
             isSweeping = true;
             everySecond.execute(this::sweep);
+        }
+    }
+
+    /** Closes the oldest connection that is not the only one to its node. Otherwise a pool smaller than the cluster would cost a handshake per call. */
+    private void evict() {
+        for (Iterator<Connection> all = idle.descendingIterator(); all.hasNext();) {
+            Connection old = all.next();
+            if (idle.stream().anyMatch(other -> other != old && other.node == old.node)) {
+                all.remove();
+                old.close();
+                return;
+            }
         }
     }
 

@@ -150,7 +150,10 @@ final class Router {
         for (String name : expected.isEmpty() ? new String[0] : response.header("Ringfort-Replicas").split(",")) {
             if (!name.isEmpty() && expected.stream().noneMatch(member -> member.name().equals(name))) {
                 Table table = tables.get(request.scope.table());
-                table.due = Math.min(table.due, Moment.now() + Moment.SECOND);
+                Ring ring = table.ring;
+                if (ring.members.stream().noneMatch(member -> member.name().equals(name) && !ring.isNear(member))) { // other regions are not expected
+                    table.due = Math.min(table.due, Moment.now() + Moment.SECOND);
+                }
             }
         }
     }
