@@ -1,0 +1,297 @@
+#include "cli/import/import.h"
+
+#include <poll.h>
+
+#include "base/hash.h"
+#include "cli/import/batch.h"
+#include "cli/term/output.h"
+#include "io/clock.h"
+
+#define BATCH_BYTES (1024u * 1024) /* one more operation may follow */
+#define OPEN_MS 1000u              /* a batch waits so long for more input */
+#define KEYS_COMPARED 12000000u    /* they take 128 MiB */
+
+static void name_table(const struct rf_import *import, const struct rf_import_item *item,
+                       char ret_table[64])
+{
+    const char *given = import->options->table;
+    if (item->table.size != 0) {
+        snprintf(ret_table, 64, "%.*s", (int)item->table.size - 2,
+                 (const char *)item->table.data + 1);
+    } else {
+        snprintf(ret_table, 64, "%s", given == NULL ? "default" : given);
+    }
+}
+
+/* Stores what came before the record, so that the cursor points to it. Returns the exit code. */
+static int refuse_record(struct rf_import *import, const char *why)
+{
+    const struct rf_records *records = &import->records;
+    char                     place[RF_IMPORT_PLACE_SIZE];
+    int                      code = records->number < import->cursor.line
+                                        ? RF_EXIT_OK
+                                        : rf_import_batch_send(import, records->number);
+    rf_import_name_place(import, records->number, records->line, place);
+    rf_notice("%s is not a valid item: %s", place, why);
+    import->has_wrong_record = code == RF_EXIT_OK;
+    return code == RF_EXIT_OK ? RF_EXIT_FAILED : code;
+}
+
+/* A cursor behind an item that was refused is not saved, so that the next run brings that item again. Returns the exit code. */
+static int take_mark(struct rf_import *import, const struct rf_import_item *mark)
+{
+    int code = rf_import_copy_mark(&import->copy, mark);
+    if (code != RF_EXIT_OK || mark->kind != RF_IMPORT_CURSOR ||
+        (import->options->save_cursor == NULL && !import->options->exact)) {
+        return code;
+    }
+    code = rf_import_batch_send(import, import->records.number + 1);
+    return code != RF_EXIT_OK    ? code
+           : import->failed != 0 ? RF_EXIT_FAILED
+                                 : rf_import_copy_settle(&import->copy, mark);
+}
+
+/* Also sets import->key. False: the record is wrong. */
+static bool parse_record(struct rf_import *import, struct rf_slice record,
+                         struct rf_import_item *item, char ret_why[RF_IMPORT_WHY])
+{
+    const struct rf_records *records = &import->records;
+    if (import->options->form.key_fields.n != 0) {
+        const char *const *fields = records->format == RF_RECORDS_CSV
+                                        ? records->csv.key_fields
+                                        : import->options->form.key_fields.items;
+        if (!rf_document_take(&import->document, record, fields, ret_why)) {
+            return false;
+        }
+        record = rf_buf_slice(&import->document.record);
+    }
+    if (!rf_import_item_parse(record, &import->value, item, ret_why)) {
+        return false;
+    }
+    if (item->kind < RF_IMPORT_BEGIN) {
+        rf_import_item_key(item, &import->key);
+    }
+    snprintf(ret_why, RF_IMPORT_WHY, "there is not enough memory");
+    return !import->key.failed;
+}
+
+/* Remembers the key. True: an earlier record had it, which in a feed is no news. */
+static bool note_key(struct rf_import *import, const struct rf_import_item *item)
+{
+    char table[64];
+    if (import->copy.is_feed || item->kind != RF_IMPORT_PUT || import->key.size == 0) {
+        return false;
+    }
+    name_table(import, item, table);
+    uint64_t hash = rf_hash64(rf_slice_str(table), rf_import_key_hash(import));
+    if (rf_key_set_has(&import->seen, hash)) {
+        return true;
+    }
+    import->has_forgotten = import->has_forgotten || import->seen.n == KEYS_COMPARED ||
+                            !rf_key_set_add(&import->seen, hash);
+    return false;
+}
+
+/* An earlier run has stored the record, but its key or its listing still counts. Returns the exit code. */
+static int pass_record(struct rf_import *import, struct rf_slice record)
+{
+    struct rf_import_item item;
+    char                  why[RF_IMPORT_WHY];
+    if (!parse_record(import, record, &item, why)) {
+        return RF_EXIT_OK;
+    }
+    (void)note_key(import, &item);
+    return item.kind >= RF_IMPORT_BEGIN ? rf_import_copy_mark(&import->copy, &item) : RF_EXIT_OK;
+}
+
+/* Counters of a batch that may have been stored must not be sent again once the nodes have forgotten it. Returns the exit code. */
+static int check_forgotten(struct rf_import *import, const struct rf_import_item *item)
+{
+    const struct rf_import_cursor *batch = &import->forgotten;
+    char                           table[64], repeats[64], skips[64];
+    if (import->records.number >= batch->line + batch->n_lines) {
+        return RF_EXIT_OK;
+    }
+    name_table(import, item, table);
+    int code = rf_import_target_learn(&import->target, &import->transfer, table);
+    if (code != RF_EXIT_OK || !import->target.has_counters) {
+        return code;
+    }
+    rf_import_write_cursor(&(struct rf_import_cursor){.line = batch->line, .random = batch->random},
+                           repeats);
+    rf_import_write_cursor(
+        &(struct rf_import_cursor){.line = batch->line + batch->n_lines, .random = batch->random},
+        skips);
+    rf_notice(
+        "records %llu to %llu may have been stored before the import stopped. The cluster no longer "
+        "remembers their idempotency keys, so their counters could count twice. Check those counters, and "
+        "pass --cursor %s to send the records again, or --cursor %s to skip them",
+        batch->line, batch->line + batch->n_lines - 1, repeats, skips);
+    import->cursor = *batch;
+    return RF_EXIT_FAILED;
+}
+
+/* Returns the exit code. */
+static int take_record(struct rf_import *import, struct rf_slice record)
+{
+    struct rf_import_item item;
+    uint64_t              number = import->records.number;
+    const char           *given = import->options->table;
+    char                  why[RF_IMPORT_WHY], table[64];
+    bool                  is_there = false;
+    if (!parse_record(import, record, &item, why)) {
+        return refuse_record(import, why);
+    }
+    if (item.kind >= RF_IMPORT_BEGIN) {
+        return take_mark(import, &item);
+    }
+    if (given != NULL && item.table.size != 0 &&
+        !rf_slice_is(rf_slice(item.table.data + 1, item.table.size - 2), given)) {
+        return refuse_record(
+            import, "its member 'table' names another table than --table; leave one of them out");
+    }
+    int code = check_forgotten(import, &item);
+    if (code == RF_EXIT_OK) {
+        code = rf_import_copy_item(&import->copy, &item, rf_buf_slice(&import->key), &is_there);
+    }
+    if (code != RF_EXIT_OK || is_there) {
+        return code;
+    }
+    code =
+        rf_import_batch_has_room(import, &item) ? RF_EXIT_OK : rf_import_batch_send(import, number);
+    if (code == RF_EXIT_OK && rf_import_may_be_set(item.one.value)) {
+        name_table(import, &item, table);
+        code = rf_import_target_learn(&import->target, &import->transfer, table);
+    }
+    if (code != RF_EXIT_OK) {
+        return code;
+    }
+    if (import->cursor.time_s == 0) {
+        import->cursor.time_s = (long long)time(NULL);
+        import->opened_us = rf_clock_now().mono_us;
+    }
+    uint32_t n_ops = import->n;
+    rf_import_batch_add(import, &item);
+    if (import->n != n_ops && note_key(import, &item) && import->repeated++ == 0) {
+        rf_import_name_place(import, number, import->records.line, import->first_repeat);
+    }
+    bool cut = number + 1 == import->cursor.line + import->cursor.n_lines; /* by an earlier run */
+    return cut || import->n == RF_IMPORT_BATCH_OPS || import->text.size >= BATCH_BYTES
+               ? rf_import_batch_send(import, number + 1)
+               : RF_EXIT_OK;
+}
+
+/* Waits for input while a batch is open. True: that batch is OPEN_MS old and must be sent, because the times to live of its items
+ * would grow with its age. */
+static bool wait_for_input(const struct rf_import *import)
+{
+    struct pollfd input = {.fd = import->input.fd, .events = POLLIN};
+    uint64_t      age_ms = (rf_clock_now().mono_us - import->opened_us) / 1000;
+    return import->cursor.time_s != 0 && import->cursor.n_lines == 0 &&
+           (age_ms >= OPEN_MS ||
+            (!import->input.has_more && poll(&input, 1, (int)(OPEN_MS - age_ms)) == 0));
+}
+
+/* Takes all whole records that have arrived. Returns the exit code. */
+static int take_records(struct rf_import *import)
+{
+    int code = RF_EXIT_OK;
+    while (code == RF_EXIT_OK && !rf_is_interrupted()) {
+        struct rf_slice        record;
+        enum rf_records_result result = rf_records_next(&import->records, &record);
+        if (result != RF_RECORDS_ONE) {
+            return result == RF_RECORDS_NONE ? RF_EXIT_OK
+                                             : refuse_record(import, import->records.why);
+        }
+        code = import->records.number < import->cursor.line ? pass_record(import, record)
+                                                            : take_record(import, record);
+    }
+    return code;
+}
+
+/* Returns the exit code. */
+static int take_input(struct rf_import *import)
+{
+    int code = RF_EXIT_OK;
+    while (code == RF_EXIT_OK && !import->records.ended && !rf_is_interrupted()) {
+        if (wait_for_input(import)) {
+            code = rf_import_batch_send(import, import->records.number + 1);
+        } else if (!rf_is_interrupted()) {
+            code = rf_input_read(&import->input, &import->records.in) ? RF_EXIT_OK : RF_EXIT_FAILED;
+            import->records.ended = import->input.ended;
+            code = code != RF_EXIT_OK ? code : take_records(import);
+        }
+    }
+    if (code != RF_EXIT_OK || rf_is_interrupted()) {
+        return code != RF_EXIT_OK ? code : RF_EXIT_FAILED;
+    }
+    return import->records.number < import->cursor.line
+               ? RF_EXIT_OK
+               : rf_import_batch_send(import, import->records.number + 1);
+}
+
+static void warn_of_rows(const struct rf_import *import)
+{
+    const struct rf_records *records = &import->records;
+    char                     place[RF_IMPORT_PLACE_SIZE];
+    if (records->n_left_out != 0) {
+        rf_import_name_place(import, 0, records->left_out_line, place);
+        rf_notice("warning: %llu rows were left out. The first, %s, %s",
+                  (unsigned long long)records->n_left_out, place, records->left_out_why);
+    }
+    if (records->csv.has_kept_escape) {
+        rf_notice(
+            "warning: %s has \\\", which was stored with its backslash; if that is an escape, add --backslashes or --from cassandra",
+            import->input.name);
+    }
+    if (records->csv.had_two_layers && !records->csv.has_one_layer) {
+        rf_notice(
+            "in %s, \\\\n was read as a line break and \\\\\\\\ as one backslash, as cqlsh writes them; if \\\\ is one there, add --backslashes",
+            import->input.name);
+    } else if (records->csv.had_two_layers) {
+        rf_notice(
+            "warning: %s has its backslashes escaped only once, and some were misread before that showed; import it again with --backslashes",
+            import->input.name);
+    }
+}
+
+/* Each file has a format and a header of its own. Returns the exit code. */
+static int take_file(struct rf_import *import, const char *path)
+{
+    struct rf_records *records = &import->records;
+    int                code = RF_EXIT_FAILED;
+    import->n_before = records->number;
+    *records = (struct rf_records){.number = import->n_before, .csv.form = &import->options->form};
+    if (import->options->form.columns != NULL &&
+        !rf_csv_take_columns(&records->csv, records->why)) {
+        rf_notice("%s", records->why);
+        code = RF_EXIT_USAGE;
+    } else if (rf_input_open(&import->input, path)) {
+        import->transfer.input = import->has_files ? -1 : import->input.fd;
+        code = take_input(import);
+        warn_of_rows(import);
+        rf_input_close(&import->input);
+    }
+    rf_records_fini(records);
+    return code;
+}
+
+int rf_import_run(struct rf_import *import)
+{
+    const char *path = (const char *)import->paths.data, *end = path + import->paths.size;
+    int         code = RF_EXIT_OK;
+    if (import->options->form.key_fields.n > 1 || import->options->form.from == RF_FROM_MONGODB) {
+        code = rf_import_target_require(&import->target, &import->transfer, import->copy.table);
+        import->document.delimiter =
+            rf_slice(import->target.delimiter, import->target.delimiter_size);
+    }
+    import->has_files = path + strlen(path) + 1 < end;
+    for (; code == RF_EXIT_OK && path < end; path += strlen(path) + 1) {
+        code = take_file(import, path);
+    }
+    if (code == RF_EXIT_OK && import->records.number + 1 < import->cursor.line) {
+        rf_notice("the input ends before the line of the cursor");
+        return RF_EXIT_FAILED;
+    }
+    return code != RF_EXIT_OK ? code : rf_import_copy_end(&import->copy);
+}
