@@ -80,7 +80,7 @@ void rf_import_name_place(const struct rf_import *import, uint64_t number, uint6
                  (unsigned long long)(number - import->n_before));
     }
     snprintf(ret_place, RF_IMPORT_PLACE_SIZE, "line %llu%s%s%.300s", (unsigned long long)line, item,
-             import->has_files ? " of " : "", import->has_files ? import->input.name : "");
+             import->files.n > 1 ? " of " : "", import->files.n > 1 ? import->input.name : "");
 }
 
 static void print_failure(const struct rf_import *import, const struct rf_import_op *op,
@@ -274,16 +274,18 @@ static void put_value(struct rf_import *import, const struct rf_import_item *ite
     }
 }
 
-/* Adds one value of an item, unless it has expired. In a feed it has then replaced the value before, which must not stay. */
+/* Adds one value of an item, unless it has expired. In a change feed or an incremental export, an expired value has replaced
+ * an earlier one, so the item is deleted. */
 static void add_value(struct rf_import *import, const struct rf_import_item *item,
                       struct rf_import_value one)
 {
     struct rf_buf *text = &import->text;
     size_t         start = text->size;
     long long      ttl_s = one.expires_ms / 1000 - import->cursor.time_s;
+    bool           is_change = import->copy.is_feed || import->document.written_us != 0;
     bool           has_expired = one.expires_ms != 0 && ttl_s < 1;
-    bool           deletes = item->kind == RF_IMPORT_DELETE ||
-                             (has_expired && import->copy.is_feed && item->siblings.size == 0);
+    bool           deletes =
+        item->kind == RF_IMPORT_DELETE || (has_expired && is_change && item->siblings.size == 0);
     if (has_expired && !deletes) {
         import->expired++;
         return;

@@ -29,6 +29,14 @@ static const struct rf_cli_option option_table[] = {
      .hint = "a key has at most 16 parts", .stands_apart = true},
     {"pad", "NAME=DIGITS", "pad this key field with leading zeros, so that numbers sort correctly",
      .list = &options.pads, .max = RF_KEY_PARTS_MAX, .stands_apart = true},
+    {"key-type", "NAME=TYPE",
+     "encode this key field so that it sorts by value: int64, double, timestamp, timeuuid or binary; text leaves it unchanged",
+     .list = &options.key_types, .max = RF_KEY_PARTS_MAX, .stands_apart = true},
+    {"expires-field", "NAME",
+     "the member or column with each item's expiry time, such as DynamoDB's TTL attribute",
+     .text = &options.form.expires_field, .stands_apart = true},
+    {"null", "TEXT", "CSV cells with exactly this text are null, and are omitted",
+     .text = &options.form.null, .stands_apart = true},
     {"columns", "A,B", "column names, for a CSV file without a header",
      .text = &options.form.columns, .stands_apart = true},
     {"numbers", "A,B", "CSV columns that contain numbers", .list = &options.form.numbers,
@@ -46,21 +54,38 @@ static const struct rf_cli_option option_table[] = {
     {0},
 };
 
-static bool take_pad(const char *text, struct rf_form *form)
+/* Parses NAME=VALUE. Returns the index of the --key-field with that name, or -1. */
+static int find_key_field(const char *text, const char **ret_value)
 {
     const char *sign = strrchr(text, '=');
-    uint64_t    digits = 0;
-    if (sign == NULL || !rf_slice_number(rf_slice_str(sign + 1), &digits) || digits < 1 ||
-        digits > 40) {
-        return false;
-    }
-    for (int i = 0; i < form->key_fields.n; i++) {
-        if (rf_slice_is(rf_slice(text, (size_t)(sign - text)), form->key_fields.items[i])) {
-            form->digits[i] = digits;
-            return true;
+    for (int i = 0; sign != NULL && i < options.form.key_fields.n; i++) {
+        if (rf_slice_is(rf_slice(text, (size_t)(sign - text)), options.form.key_fields.items[i])) {
+            *ret_value = sign + 1;
+            return i;
         }
     }
-    return false;
+    return -1;
+}
+
+static bool take_pad(const char *text, struct rf_form *form)
+{
+    uint64_t digits = 0;
+    int      i = find_key_field(text, &text);
+    if (i < 0 || !rf_slice_number(rf_slice_str(text), &digits) || digits < 1 || digits > 40) {
+        return false;
+    }
+    form->digits[i] = digits;
+    return true;
+}
+
+static bool take_key_type(const char *text, struct rf_form *form)
+{
+    int i = find_key_field(text, &text);
+    if (i < 0 || form->digits[i] != 0) {
+        return false;
+    }
+    form->key_types[i] = rf_sort_key_type(text);
+    return form->key_types[i] != RF_KEY_UNTYPED;
 }
 
 /* Completes the form. Returns NULL, or why the options do not go together. */
@@ -71,12 +96,18 @@ static const char *check_options(void)
         form->key_fields.items[form->key_fields.n++] = "_id";
     }
     if (form->key_fields.n == 0 &&
-        (form->from != RF_FROM_ANY || form->numbers.n + form->literals.n != 0)) {
+        (form->from != RF_FROM_ANY || form->numbers.n + form->literals.n != 0 ||
+         form->expires_field != NULL || form->null != NULL)) {
         return "name the key with --key-field, once for each of its parts";
     }
     for (int i = 0; i < options.pads.n; i++) {
         if (!take_pad(options.pads.items[i], form)) {
             return "--pad takes a --key-field and 1 to 40 digits, as in --pad order=8";
+        }
+    }
+    for (int i = 0; i < options.key_types.n; i++) {
+        if (!take_key_type(options.key_types.items[i], form)) {
+            return "--key-type takes a --key-field without --pad, and int64, double, timestamp, timeuuid, binary or text, as in --key-type id=timeuuid";
         }
     }
     if ((form->from == RF_FROM_DYNAMODB || form->from == RF_FROM_MONGODB) &&
@@ -86,19 +117,6 @@ static const char *check_options(void)
     return options.exact && (options.cursor != NULL || form->key_fields.n != 0)
                ? "--exact is for the whole output of `ringfort changes`, so it takes no --cursor or --key-field"
                : NULL;
-}
-
-/* Returns the exit code. */
-static int find_files(const struct rf_cli *cli, struct rf_buf *paths)
-{
-    bool good = cli->n_words != 0 || rf_folder_expand("-", false, paths);
-    for (int i = 0; good && i < cli->n_words; i++) {
-        good = rf_folder_expand(cli->words[i], options.form.from == RF_FROM_DYNAMODB, paths);
-    }
-    if (paths->failed) {
-        rf_notice("there is not enough memory");
-    }
-    return good && !paths->failed ? RF_EXIT_OK : RF_EXIT_FAILED;
 }
 
 static void warn_of_keys(const struct rf_import *import)
@@ -111,6 +129,9 @@ static void warn_of_keys(const struct rf_import *import)
                       ? "; if the key has more parts, repeat --key-field for each"
                       : "");
     }
+    if (import->document.misorder[0] != 0 && !import->document.is_misordered) {
+        rf_notice("warning: %s", import->document.misorder);
+    }
     if (import->has_forgotten) {
         rf_notice("only the first %zu keys were checked for repeats", import->seen.n);
     }
@@ -122,6 +143,19 @@ static void warn_of_keys(const struct rf_import *import)
     }
 }
 
+static void warn_of_expiry(const struct rf_import *import)
+{
+    const struct rf_document *document = &import->document;
+    if (document->n_distant != 0) {
+        rf_notice("%llu items expire in more than ten years, and were stored without expiry",
+                  (unsigned long long)document->n_distant);
+    } else if (options.form.expires_field != NULL && document->n_expiring == 0 &&
+               import->transfer.items != 0) {
+        rf_notice("warning: no item has a time in --expires-field %s, so none will expire",
+                  options.form.expires_field);
+    }
+}
+
 /* Says what became of the input that was not stored. */
 static void print_rest(const struct rf_import *import, int code)
 {
@@ -129,11 +163,15 @@ static void print_rest(const struct rf_import *import, int code)
     if (import->expired != 0) {
         rf_notice("%llu items had expired, and were left out", (unsigned long long)import->expired);
     }
+    if (import->outdated != 0) {
+        rf_notice("%llu changes were skipped, because their items have later ones",
+                  (unsigned long long)import->outdated);
+    }
     if (import->failed != 0) {
         rf_notice("%llu items were rejected", (unsigned long long)import->failed);
     }
     if (code == RF_EXIT_OK && import->transfer.items + import->failed + import->expired == 0 &&
-        options.cursor == NULL && !import->copy.is_feed) {
+        options.cursor == NULL && !import->copy.is_feed && import->files.has_unlisted) {
         rf_notice(
             "warning: the input was empty, or had no item; an export that fails leaves such a file");
     }
@@ -141,7 +179,7 @@ static void print_rest(const struct rf_import *import, int code)
         rf_notice("%llu items were deleted, since the listing lacks them",
                   (unsigned long long)import->copy.n_deleted);
     }
-    if (import->copy.is_refused || code == RF_EXIT_USAGE) {
+    if (import->copy.is_refused || import->document.is_misordered || code == RF_EXIT_USAGE) {
         return;
     }
     rf_import_write_cursor(&import->cursor, cursor);
@@ -153,7 +191,7 @@ static void print_rest(const struct rf_import *import, int code)
     } else if (code != RF_EXIT_OK && !options.exact) {
         rf_notice(
             "stopped at %s %llu%s; to resume, with the same input and with the same credential: import --cursor %s%s",
-            import->records.format <= RF_RECORDS_LINES && !import->has_files ? "line" : "item",
+            import->records.format <= RF_RECORDS_LINES && import->files.n == 1 ? "line" : "item",
             import->cursor.line,
             import->has_wrong_record ? ", and all before it is done. Fix it" : "", cursor,
             options.form.key_fields.n != 0 ? " and the same --key-field and other options" : "");
@@ -163,7 +201,7 @@ static void print_rest(const struct rf_import *import, int code)
 static void free_import(struct rf_import *import)
 {
     if (import != NULL) {
-        rf_buf_fini(&import->paths);
+        rf_import_files_fini(&import->files);
         rf_buf_fini(&import->text);
         rf_buf_fini(&import->body);
         rf_buf_fini(&import->key);
@@ -171,6 +209,7 @@ static void free_import(struct rf_import *import)
         rf_document_fini(&import->document);
         rf_import_copy_fini(&import->copy);
         rf_key_set_fini(&import->seen);
+        rf_key_set_fini(&import->changed);
         rf_mem_free(import);
     }
 }
@@ -184,7 +223,11 @@ static int run_import(struct rf_cli *cli)
     }
     struct rf_import *import = RF_NEW(struct rf_import);
     int code = import == NULL ? RF_EXIT_FAILED : rf_import_take_cursor(options.cursor, import);
-    code = code != RF_EXIT_OK ? code : find_files(cli, &import->paths);
+    if (code == RF_EXIT_OK &&
+        !rf_folder_expand(cli->words, cli->n_words, options.form.from == RF_FROM_DYNAMODB,
+                          &import->files)) {
+        code = RF_EXIT_FAILED;
+    }
     code = code != RF_EXIT_OK ? code : rf_transfer_init(&import->transfer, cli, false);
     if (code != RF_EXIT_OK) {
         free_import(import);
@@ -204,6 +247,7 @@ static int run_import(struct rf_cli *cli)
     code = rf_import_run(import);
     rf_transfer_fini(&import->transfer);
     warn_of_keys(import);
+    warn_of_expiry(import);
     print_rest(import, code);
     code = code == RF_EXIT_OK && import->failed != 0 ? RF_EXIT_FAILED : code;
     if (code == RF_EXIT_OK && cli->json) {
@@ -219,7 +263,7 @@ RF_COMMAND(
     import, .name = "import", .words = {"[FILE...]", 0, INT_MAX}, .asks = RF_ANY_NODE,
     .run = run_import, .options = option_table,
     .takes =
-        "table from key-field pad columns numbers literals backslashes exact cursor save-cursor",
+        "table from key-field pad key-type expires-field null columns numbers literals backslashes exact cursor save-cursor",
     .help =
         "bulk load items from an export, `changes`, a JSON array or CSV; without FILE, from standard input",
     .example = "import --table carts carts.ndjson");

@@ -43,7 +43,7 @@ static const struct {
     {"table", "table"},
 };
 
-enum type { TEXT, NUMBER, LITERAL };
+enum type { TEXT, KEY_TEXT, NUMBER, LITERAL };
 
 static bool is_escape(const struct rf_csv *csv, uint8_t c)
 {
@@ -324,32 +324,55 @@ static bool take_names(struct rf_csv *csv, struct rf_slice row, char ret_why[RF_
         if (csv->key_fields[i] == NULL) {
             return refuse_name(csv, row, name, "key-field", ret_why);
         }
+        csv->types.data[index] = KEY_TEXT;
+    }
+    if (csv->form->expires_field != NULL) {
+        struct rf_slice name = rf_slice_str(csv->form->expires_field);
+        csv->expires_field = find_column(csv, name, &(uint32_t){0});
+        if (csv->expires_field == NULL) {
+            return refuse_name(csv, row, name, "expires-field", ret_why);
+        }
     }
     return set_types(csv, row, NUMBER, ret_why) && set_types(csv, row, LITERAL, ret_why);
 }
 
-/* Adds csv->field to the object. An empty number is omitted, because `incr` treats a
+/* True if a cell stands for null. cqlsh writes null as an empty cell by default, but a key column has no nulls.
+ * @param raw the cell as written, with any quotes and escapes */
+static bool is_null(const struct rf_csv *csv, struct rf_slice raw, enum type type)
+{
+    return csv->form->null != NULL
+               ? rf_slice_is(raw, csv->form->null)
+               : raw.size == 0 && type != KEY_TEXT && csv->form->from == RF_FROM_CASSANDRA;
+}
+
+/* Adds csv->field to the object. A null or an empty number is omitted, because `incr` treats a
  * missing number as 0. Returns NULL, or a description of the problem. */
-static const char *put_cell(struct rf_csv *csv, const char *name, enum type type)
+static const char *put_cell(struct rf_csv *csv, const char *name, enum type type,
+                            struct rf_slice raw)
 {
     struct rf_buf  *object = &csv->object;
-    struct rf_slice text =
-        type == TEXT ? rf_buf_slice(&csv->field) : trim(rf_buf_slice(&csv->field));
-    if (type != TEXT && text.size == 0) {
+    bool            is_text = type == TEXT || type == KEY_TEXT;
+    bool            is_cql = csv->form->from == RF_FROM_CASSANDRA;
+    struct rf_slice text = is_text ? rf_buf_slice(&csv->field) : trim(rf_buf_slice(&csv->field));
+    if (is_null(csv, raw, type) || (!is_text && text.size == 0)) {
         return NULL;
     }
+    csv->has_rounded = csv->has_rounded || (is_cql && rf_cell_looks_rounded(text));
     rf_json_item(object, "");
     rf_json_string(object, rf_slice_str(name));
     rf_buf_append_str(object, ":");
-    if (type == TEXT || (csv->form->from == RF_FROM_CASSANDRA && rf_cell_is_not_finite(text))) {
+    if (is_text || (is_cql && rf_cell_is_not_finite(text))) {
         rf_json_string(object, text);
-    } else if (!(type == NUMBER ? rf_cell_number : rf_cell_literal)(text, object)) {
+    } else if (type == NUMBER ? !rf_cell_number(text, object)
+                              : !rf_cell_literal(text, is_cql, csv->form->null, object)) {
         snprintf(
             csv->fault, sizeof(csv->fault), "the column '%.60s' has '%.*s', and %s", name,
             text.size > 60 ? 60 : (int)text.size, (const char *)text.data,
             type == NUMBER
                 ? "--numbers takes an empty cell or a number such as -1234.5, without units or commas"
-                : "--literals takes JSON, True, False or a collection of CQL");
+            : is_cql
+                ? "--literals takes JSON, True, False or a collection of CQL"
+                : "--literals takes JSON, True, False or a collection as cqlsh prints it. For other CQL, add --from cassandra. PostgreSQL's CSV has lost the types, so export with psql -At and row_to_json instead");
         return csv->fault;
     }
     return NULL;
@@ -362,6 +385,7 @@ static const char *put_cells(struct rf_csv *csv, struct rf_slice row)
     const char *name = (const char *)csv->names.data, *end = name + csv->names.size;
     for (size_t at = 0, i = 0; at <= row.size; name += name < end ? strlen(name) + 1 : 0, i++) {
         bool        is_named = name < end && name[0] != 0;
+        size_t      start = at;
         const char *why = take_field(csv, row, &at);
         if (why != NULL || !rf_utf8_valid(rf_buf_slice(&csv->field))) {
             return why != NULL ? why : "it is not UTF-8; save the file as CSV UTF-8";
@@ -369,7 +393,10 @@ static const char *put_cells(struct rf_csv *csv, struct rf_slice row)
         if (!is_named && trim(rf_buf_slice(&csv->field)).size == 0) {
             continue;
         }
-        why = is_named || i == 0 ? put_cell(csv, name, csv->types.data[i]) : NOT_NAMED;
+        struct rf_slice raw = rf_slice(row.data + start, at - 1 - start);
+        why = is_named || i == 0
+                  ? put_cell(csv, name, csv->types.data[i], csv->skips_blanks ? trim(raw) : raw)
+                  : NOT_NAMED;
         if (why != NULL) {
             return why;
         }
@@ -423,7 +450,12 @@ bool rf_csv_take_columns(struct rf_csv *csv, char ret_why[RF_CSV_WHY])
     const char *separator = strpbrk(csv->form->columns, ",;\t|");
     csv->separator = separator != NULL ? (uint8_t)*separator : ',';
     csv->skips_blanks = csv->may_be_header = true;
-    bool good = take_first(csv, rf_slice_str(csv->form->columns), ret_why);
+    struct rf_slice names = trim(rf_slice_str(csv->form->columns));
+    if (names.size > 2 && names.data[0] == '[' && names.data[names.size - 1] == ']' &&
+        memchr(names.data, ']', names.size - 1) == NULL) { /* as cqlsh prints them */
+        names = rf_slice(names.data + 1, names.size - 2);
+    }
+    bool good = take_first(csv, names, ret_why);
     /* Reset the format flags that parsing --columns has set, because they do not describe the input. */
     csv->skips_blanks = csv->has_one_layer = false;
     return good;

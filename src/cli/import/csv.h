@@ -27,8 +27,10 @@ struct rf_csv {
     bool has_one_layer, had_two_layers;
     bool may_be_header;   /* --columns was given, but the next (first) row may still be a header */
     bool has_kept_escape; /* a field contains \", but backslash escapes are not enabled */
-    char fault[RF_CSV_WHY];
-    bool in_escape;
+    bool has_rounded;     /* a number looks as if cqlsh has rounded it */
+    const char       *expires_field; /* as the header spells it */
+    char              fault[RF_CSV_WHY];
+    bool              in_escape;
     struct rf_buf     names; /* the column names, each terminated by a NUL */
     struct rf_buf     types; /* one byte for each column's type */
     struct rf_buf     field;

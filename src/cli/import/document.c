@@ -1,10 +1,26 @@
 #define _GNU_SOURCE /* for memmem */
 #include "cli/import/document.h"
 
+#include <stdlib.h>
+#include <time.h>
+
+#include "cli/import/cells.h"
 #include "cli/import/typed.h"
 #include "cli/items/plain.h"
 #include "cli/items/reader.h"
+#include "format/row.h"
 #include "http/json.h"
+
+/* Expiry times outside this range are not seconds since 1970: it lasts from 1973 to the year 5138. */
+#define SECONDS_MIN 1e8
+#define SECONDS_MAX 1e11
+
+/* One --key-field of the object that is being converted. */
+struct field {
+    const char *name;
+    int         index;
+    bool        is_binary; /* its source database has it as bytes, and exports it as base64 */
+};
 
 static bool has_only(struct rf_slice text, const char *bytes)
 {
@@ -31,32 +47,97 @@ static void begin_part(struct rf_document *document)
     document->last_part = key->size;
 }
 
-/* The functions below return NULL on success, or a description of what is wrong with the key field. */
+/* ---- The order of keys ---- */
+
+static void describe_misorder(struct rf_document *document, const char *field,
+                              enum rf_key_type type)
+{
+    static const struct {
+        const char *values, *type;
+    } remedies[] = {
+        [RF_KEY_INT64] = {"numbers of different lengths", "int64"},
+        [RF_KEY_DOUBLE] = {"negative or fractional numbers", "double (int64 if all are integers)"},
+        [RF_KEY_TIMESTAMP] = {"times with different zones or lengths", "timestamp"},
+        [RF_KEY_TIMEUUID] = {"time-based UUIDs", "timeuuid"},
+        [RF_KEY_BINARY] = {"binary values in base64", "binary"},
+    };
+    char pad[80] = "";
+    if (type == RF_KEY_INT64) {
+        snprintf(pad, sizeof(pad), "--pad %.40s=DIGITS or ", field);
+    }
+    snprintf(
+        document->misorder, sizeof(document->misorder),
+        "the key field '%.40s' has %s, which sort wrongly as text. Add %s--key-type %.40s=%s to keep their order, or --key-type %.40s=text if the order does not matter",
+        field, remedies[type].values, pad, field, remedies[type].type, field);
+}
+
+/* Checks that a part of the key sorts as it did in the source database. The first part is the partition key, which has no order. Returns false if the
+ * import must stop. Without --from no order is known to be lost, and a table without key groups has none, so those cases are only warnings. UUIDs and
+ * binaries stop in any table, because they are recognised at the first record, and key groups are the only reason to list a sort key. */
+static bool check_order(struct rf_document *document, struct field field, struct rf_slice text,
+                        bool is_string)
+{
+    const struct rf_form *form = document->form;
+    bool is_typed = form->from == RF_FROM_DYNAMODB || form->from == RF_FROM_MONGODB;
+    if (document->n_parts < 2 || document->n_parts > RF_KEY_PARTS_MAX ||
+        form->digits[field.index] != 0 || form->key_types[field.index] != RF_KEY_UNTYPED ||
+        (is_typed && is_string && !field.is_binary) ||
+        (form->from == RF_FROM_ANY && !document->has_groups)) {
+        return true;
+    }
+    enum rf_key_type needed = field.is_binary
+                                  ? RF_KEY_BINARY
+                                  : rf_sort_key_check(&document->shapes[document->n_parts - 1],
+                                                      text, field.index == form->key_fields.n - 1);
+    document->is_misordered =
+        needed != RF_KEY_UNTYPED && form->from != RF_FROM_ANY &&
+        (document->has_groups || needed == RF_KEY_TIMEUUID || needed == RF_KEY_BINARY);
+    if (document->is_misordered || (needed != RF_KEY_UNTYPED && document->misorder[0] == 0)) {
+        describe_misorder(document, field.name, needed);
+    }
+    return !document->is_misordered;
+}
+
+/* ---- The key. These functions return NULL on success, or a description of what is wrong with the key field. ---- */
 
 /* Appends a field's value to the key. With --from, any value that was a key in the source database is accepted. Otherwise a number with a fraction is
  * rejected, because it suggests the wrong field.
  * NOLINTNEXTLINE(misc-no-recursion): the reader limits the nesting. */
-static const char *add_part(struct rf_document *document, struct rf_slice value)
+static const char *add_part(struct rf_document *document, struct field field, struct rf_slice value)
 {
     struct rf_json        json = rf_reader_of(value);
     struct rf_json_quoted name = {0};
     enum rf_json_type     type = rf_json_peek(&json);
     enum rf_origin        from = document->form->from;
+    enum rf_key_type      key_type = document->form->key_types[field.index];
     if (type == RF_JSON_OBJECT && from == RF_FROM_MONGODB) {
         const char *fault = NULL;
         for (rf_json_read_object(&json); fault == NULL && rf_json_next_member(&json, &name);) {
-            fault = add_part(document, rf_reader_value(&json));
+            fault =
+                rf_json_equals(name, "$date") && key_type != RF_KEY_TEXT
+                    ? "has a date outside the years 0 to 9999, which would not sort; if the order does not matter, give it the --key-type text"
+                    : add_part(document, field, rf_reader_value(&json));
         }
         return fault;
     }
     begin_part(document);
     if (type == RF_JSON_STRING) {
-        return rf_plain_text(value, &document->key) == NULL ? NULL : "has half of a surrogate pair";
-    }
-    if (value.size > 2 && memcmp(value.data + value.size - 2, ".0", 2) == 0) {
+        rf_buf_clear(&document->part);
+        if (rf_plain_text(value, &document->part) != NULL) {
+            return "has half of a surrogate pair";
+        }
+        value = rf_buf_slice(&document->part);
+    } else if (value.size > 2 && memcmp(value.data + value.size - 2, ".0", 2) == 0) {
         value.size -= 2; /* drop ".0", which pandas adds to whole numbers in a column with gaps */
     }
-    rf_buf_append_slice(&document->key, value);
+    if (!check_order(document, field, value, type == RF_JSON_STRING)) {
+        return document->misorder;
+    }
+    const char *fault = rf_sort_key_encode(key_type, value, &document->key);
+    if (fault != NULL || type == RF_JSON_STRING ||
+        (type == RF_JSON_NUMBER && key_type != RF_KEY_UNTYPED)) {
+        return fault;
+    }
     if (has_only(value, "-0123456789") || from == RF_FROM_MONGODB || from == RF_FROM_CASSANDRA ||
         (from == RF_FROM_DYNAMODB && type == RF_JSON_NUMBER)) {
         return NULL;
@@ -75,7 +156,7 @@ static const char *pad_part(struct rf_document *document, size_t digits)
     }
     uint8_t *part = key->data + document->last_part;
     if (size > digits || !has_only(rf_slice(part, size), "0123456789")) {
-        return "must have only digits, and no more than --pad gives it; else its key would not sort";
+        return "must have only digits, and no more than --pad gives it; else its key would not sort. For negative or fractional numbers, use --key-type";
     }
     memmove(part + digits - size, part, size);
     memset(part, '0', digits - size);
@@ -83,16 +164,40 @@ static const char *pad_part(struct rf_document *document, size_t digits)
     return NULL;
 }
 
-static const char *add_field(struct rf_document *document, struct rf_slice object,
-                             const char *field)
+static struct rf_slice find_field(struct rf_slice object, const char *name, bool *is_twice)
 {
+    struct rf_slice value = rf_plain_member(object, name, is_twice);
+    return value.size == 0 && name[0] == '/' ? rf_plain_find(object, name, is_twice) : value;
+}
+
+/* Converts a key field of a MongoDB document to plain JSON, and notes whether it is binary. A UUID is not, because it becomes hexadecimal. */
+static struct rf_slice convert_mongodb(struct rf_document *document, struct field *field,
+                                       struct rf_slice value)
+{
+    rf_buf_clear(&document->field);
+    rf_typed_mongodb_key(value, &document->field);
+    struct rf_slice plain = rf_buf_slice(&document->field);
+    field->is_binary =
+        plain.size != 0 && rf_slice_eq(plain, rf_plain_find(value, "/$binary/base64", NULL));
+    return plain;
+}
+
+/* @param typed the object before its conversion to plain JSON */
+static const char *add_field(struct rf_document *document, struct rf_slice object,
+                             struct rf_slice typed, struct field one)
+{
+    const char     *field = one.name;
+    enum rf_origin  from = document->form->from;
     bool            is_twice = false;
-    struct rf_slice value = rf_plain_member(object, field, &is_twice);
-    if (value.size == 0 && field[0] == '/') {
-        value = rf_plain_find(object, field, &is_twice);
+    struct rf_slice value = find_field(from == RF_FROM_MONGODB ? typed : object, field, &is_twice);
+    if (from == RF_FROM_MONGODB && value.size != 0 && strchr("{[", value.data[0]) != NULL) {
+        value = convert_mongodb(document, &one, value);
+    } else if (from == RF_FROM_DYNAMODB && !document->has_taken) {
+        /* A key attribute has the same type in all items, so the first item suffices. */
+        one.is_binary = rf_plain_member(find_field(typed, field, NULL), "B", NULL).size != 0;
     }
     if (value.size != 0) {
-        return is_twice ? "occurs twice" : add_part(document, value);
+        return is_twice ? "occurs twice" : add_part(document, one, value);
     }
     return strchr(field, ',') != NULL   ? "is missing; repeat the option for each part of a key"
            : strchr(field, '.') != NULL ? "is missing; a nested one is named as in /user/id"
@@ -101,15 +206,20 @@ static const char *add_field(struct rf_document *document, struct rf_slice objec
                : "is missing";
 }
 
-static bool make_key(struct rf_document *document, struct rf_slice object,
+static bool make_key(struct rf_document *document, struct rf_slice object, struct rf_slice typed,
                      const char *const *fields, char ret_why[RF_IMPORT_WHY])
 {
     rf_buf_clear(&document->key);
     document->n_parts = document->last_part = 0;
     document->is_split = false;
     for (int i = 0; i < document->form->key_fields.n; i++) {
-        const char *fault = add_field(document, object, fields[i]);
+        const char *fault =
+            add_field(document, object, typed, (struct field){.name = fields[i], .index = i});
         fault = fault != NULL ? fault : pad_part(document, document->form->digits[i]);
+        if (fault == document->misorder) {
+            snprintf(ret_why, RF_IMPORT_WHY, "%s", fault);
+            return false;
+        }
         if (fault != NULL) {
             snprintf(ret_why, RF_IMPORT_WHY, "the member '%.60s' of --key-field %s", fields[i],
                      fault);
@@ -117,15 +227,73 @@ static bool make_key(struct rf_document *document, struct rf_slice object,
         }
     }
     document->n_split += document->is_split;
+    document->has_taken = true;
+    return true;
+}
+
+/* ---- The expiry time ---- */
+
+/* Parses the value of --expires-field. Returns NULL, or a description of what is wrong with it.
+ * @param ret_ms stays unchanged if the item does not expire */
+static const char *take_expiry(struct rf_slice value, bool is_dynamodb, double *ret_ms)
+{
+    struct rf_cell_time time;
+    char                number[64];
+    bool                is_string = value.size != 0 && value.data[0] == '"';
+    struct rf_slice     text = is_string ? rf_slice(value.data + 1, value.size - 2) : value;
+    bool                is_number = text.size < sizeof(number) && rf_cell_is_number(text);
+    if (text.size == 0 || rf_slice_is(value, "null") ||
+        (is_dynamodb && (is_string || !is_number))) {
+        return NULL; /* DynamoDB ignores a TTL attribute that is not a number */
+    }
+    if (rf_cell_time(text, &time)) {
+        *ret_ms = time.seconds < 1 ? 1 : (double)time.seconds * 1000 + time.ns / 1e6;
+        return NULL;
+    }
+    if (!is_number) {
+        return "must be seconds or milliseconds since 1970, or a time with a zone, such as 2027-01-01T00:00:00Z";
+    }
+    snprintf(number, sizeof(number), "%.*s", (int)text.size, (const char *)text.data);
+    double given = strtod(number, NULL);
+    if (given >= SECONDS_MIN) {
+        *ret_ms = given < SECONDS_MAX || is_dynamodb ? given * 1000 : given;
+    }
+    /* Applications write 0 or -1 for "never", and DynamoDB ignores times that are long past. */
+    return given >= SECONDS_MIN || given <= 0 || is_dynamodb
+               ? NULL
+               : "looks like a duration, but must be a point in time, such as seconds since 1970";
+}
+
+/* Adds expires_at to the record. A time beyond the longest TTL, such as 9999999999, is a way to say "never". */
+static bool put_expiry(struct rf_document *document, struct rf_slice object, const char *field,
+                       char ret_why[RF_IMPORT_WHY])
+{
+    double      ms = 0;
+    const char *fault =
+        take_expiry(find_field(object, field, NULL), document->form->from == RF_FROM_DYNAMODB, &ms);
+    if (fault != NULL) {
+        snprintf(ret_why, RF_IMPORT_WHY, "the member '%.60s' of --expires-field %s", field, fault);
+        return false;
+    }
+    if (ms != 0 && ms / 1000 < (double)time(NULL) + RF_TTL_MAX_S - 3600) {
+        /* The record's parser takes smaller numbers for seconds. They are long past either way. */
+        rf_json_u64(&document->record, "expires_at",
+                    (uint64_t)(ms < SECONDS_MAX ? SECONDS_MAX : ms));
+        document->n_expiring++;
+    } else if (ms != 0) {
+        document->n_distant++;
+    }
     return true;
 }
 
 bool rf_document_take(struct rf_document *document, struct rf_slice object,
-                      const char *const *fields, char ret_why[RF_IMPORT_WHY])
+                      const char *const *fields, const char *expires_field,
+                      char ret_why[RF_IMPORT_WHY])
 {
-    struct rf_buf *record = &document->record, *plain = &document->plain;
-    struct rf_json json = rf_reader_of(object);
-    bool           is_deleted = false;
+    struct rf_buf            *record = &document->record, *plain = &document->plain;
+    struct rf_json            json = rf_reader_of(object);
+    struct rf_dynamodb_record source = {.attributes = object};
+    document->is_misordered = false;
     if (rf_json_peek(&json) != RF_JSON_OBJECT || !rf_json_end(&json)) {
         snprintf(ret_why, RF_IMPORT_WHY, "it is not a JSON object: %s at its byte %llu",
                  json.error != NULL ? json.error : "expected an object",
@@ -136,20 +304,26 @@ bool rf_document_take(struct rf_document *document, struct rf_slice object,
     if (document->form->from == RF_FROM_MONGODB) {
         rf_typed_mongodb(object, plain);
     } else if (document->form->from == RF_FROM_DYNAMODB &&
-               !rf_typed_dynamodb(object, plain, &is_deleted, ret_why)) {
+               !rf_typed_dynamodb(object, plain, &source, ret_why)) {
         return false;
     }
     object = plain->size != 0 ? rf_buf_slice(plain) : object;
-    if (!plain->failed && !make_key(document, object, fields, ret_why)) {
+    if (!plain->failed && !make_key(document, object, source.attributes, fields, ret_why)) {
         return false;
     }
     rf_buf_set(record, rf_slice_str("{"));
     rf_json_key(record, rf_buf_slice(&document->key));
-    rf_json_name(record, is_deleted ? "deleted" : "value");
-    rf_buf_append_slice(record, is_deleted ? rf_slice_str("true") : object);
+    if (expires_field != NULL && !plain->failed &&
+        !put_expiry(document, object, expires_field, ret_why)) {
+        return false;
+    }
+    document->written_us = source.written_us;
+    rf_json_name(record, source.is_deleted ? "deleted" : "value");
+    rf_buf_append_slice(record, source.is_deleted ? rf_slice_str("true") : object);
     rf_json_close(record, "}");
     snprintf(ret_why, RF_IMPORT_WHY, "there is not enough memory");
-    return !record->failed && !plain->failed && !document->key.failed;
+    return !record->failed && !plain->failed && !document->key.failed && !document->field.failed &&
+           !document->part.failed;
 }
 
 void rf_document_fini(struct rf_document *document)
@@ -157,4 +331,6 @@ void rf_document_fini(struct rf_document *document)
     rf_buf_fini(&document->record);
     rf_buf_fini(&document->plain);
     rf_buf_fini(&document->key);
+    rf_buf_fini(&document->field);
+    rf_buf_fini(&document->part);
 }

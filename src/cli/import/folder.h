@@ -1,11 +1,12 @@
-/* Expands an argument of `import`, a file or a directory, to the list of input files. Thread: the main one. Blocks: yes. */
+/* Expands the arguments of `import`, which are files or directories, to the list of input files. Thread: the main one. Blocks: yes. */
 #ifndef RF_CLI_IMPORT_FOLDER_H
 #define RF_CLI_IMPORT_FOLDER_H
 
-#include "base/buf.h"
+#include "cli/import/files.h"
 
-/* Appends the paths, each with a NUL, in a deterministic order. On failure, prints a message and returns false.
- * @param is_dynamodb expand a directory to the data files of the DynamoDB export to S3 that it contains */
-bool rf_folder_expand(const char *word, bool is_dynamodb, struct rf_buf *paths);
+/* Appends the files in a deterministic order; without arguments, standard input. On failure, prints a message and returns false.
+ * @param is_dynamodb accept directories, and expand them to the data files of the DynamoDB exports in them, in time order */
+bool rf_folder_expand(char *const *words, int n_words, bool is_dynamodb,
+                      struct rf_import_files *files);
 
 #endif

@@ -3,6 +3,7 @@
 #define RF_CLI_IMPORT_FORM_H
 
 #include "cli/command/command.h"
+#include "cli/import/sort_key.h"
 
 #define RF_KEY_PARTS_MAX 16
 
@@ -13,7 +14,10 @@ struct rf_form {
     /* If empty, the records are items and not arbitrary documents. */
     struct rf_cli_list key_fields;
     /* The zero-padded width of each key field; 0: no padding. */
-    size_t digits[RF_KEY_PARTS_MAX];
+    size_t           digits[RF_KEY_PARTS_MAX];
+    enum rf_key_type key_types[RF_KEY_PARTS_MAX];
+    const char      *expires_field; /* the member that has the item's expiry time, or NULL */
+    const char      *null;          /* the text of a CSV cell that stands for null, or NULL */
     /* --columns: the header for an input without one, or NULL. */
     const char        *columns;
     struct rf_cli_list numbers, literals; /* each entry is a comma-separated list of column names */

@@ -10,6 +10,8 @@
 #define BATCH_BYTES (1024u * 1024) /* one more operation may follow */
 #define OPEN_MS 1000u              /* a batch waits so long for more input */
 #define KEYS_COMPARED 12000000u    /* they take 128 MiB */
+#define NAME_EXPORTS                                                                               \
+    "Name the directories of the exports instead of their files, so that they are applied in time order"
 
 static void name_table(const struct rf_import *import, const struct rf_import_item *item,
                        char ret_table[64])
@@ -37,6 +39,19 @@ static int refuse_record(struct rf_import *import, const char *why)
     return code == RF_EXIT_OK ? RF_EXIT_FAILED : code;
 }
 
+/* Stops an import that cannot be resumed, because other options will give its items other keys. The open batch is not sent. Returns the exit code. */
+static int refuse_order(struct rf_import *import, const char *why)
+{
+    char place[RF_IMPORT_PLACE_SIZE];
+    rf_import_name_place(import, import->records.number, import->records.line, place);
+    rf_notice("%s: %s", place, why);
+    rf_notice(
+        import->transfer.items == 0 && import->options->cursor == NULL
+            ? "nothing was imported"
+            : "import again from the start. If you change the keys, first delete the items that were stored with the old ones");
+    return RF_EXIT_FAILED;
+}
+
 /* A cursor behind an item that was refused is not saved, so that the next run brings that item again. Returns the exit code. */
 static int take_mark(struct rf_import *import, const struct rf_import_item *mark)
 {
@@ -57,10 +72,11 @@ static bool parse_record(struct rf_import *import, struct rf_slice record,
 {
     const struct rf_records *records = &import->records;
     if (import->options->form.key_fields.n != 0) {
-        const char *const *fields = records->format == RF_RECORDS_CSV
-                                        ? records->csv.key_fields
-                                        : import->options->form.key_fields.items;
-        if (!rf_document_take(&import->document, record, fields, ret_why)) {
+        const struct rf_form *form = &import->options->form;
+        bool                  is_csv = records->format == RF_RECORDS_CSV;
+        if (!rf_document_take(&import->document, record,
+                              is_csv ? records->csv.key_fields : form->key_fields.items,
+                              is_csv ? records->csv.expires_field : form->expires_field, ret_why)) {
             return false;
         }
         record = rf_buf_slice(&import->document.record);
@@ -75,11 +91,12 @@ static bool parse_record(struct rf_import *import, struct rf_slice record,
     return !import->key.failed;
 }
 
-/* Remembers the key. True: an earlier record had it, which in a feed is no news. */
+/* Remembers the key. Returns true if an earlier record had it, except in a change feed or an incremental export, where that is expected. */
 static bool note_key(struct rf_import *import, const struct rf_import_item *item)
 {
     char table[64];
-    if (import->copy.is_feed || item->kind != RF_IMPORT_PUT || import->key.size == 0) {
+    if (import->copy.is_feed || import->document.written_us != 0 || item->kind != RF_IMPORT_PUT ||
+        import->key.size == 0) {
         return false;
     }
     name_table(import, item, table);
@@ -92,6 +109,28 @@ static bool note_key(struct rf_import *import, const struct rf_import_item *item
     return false;
 }
 
+/* Without manifests, the files of incremental exports come in any order, so the latest change of each key must win. Returns NULL, or
+ * why the record cannot be placed in time.
+ * @param is_outdated is set if a later change has already been imported */
+static const char *note_change(struct rf_import *import, bool *is_outdated)
+{
+    uint64_t written_us = import->document.written_us;
+    if (!import->files.has_unlisted || (written_us == 0 && import->changed.n == 0)) {
+        return NULL;
+    }
+    uint64_t hash = rf_import_key_hash(import), latest_us = rf_key_set_get(&import->changed, hash);
+    if (written_us == 0) {
+        return latest_us == 0
+                   ? NULL
+                   : "it is from a full export, and would replace a change from an incremental one. " NAME_EXPORTS;
+    }
+    *is_outdated = written_us < latest_us;
+    return *is_outdated || (import->changed.n < KEYS_COMPARED &&
+                            rf_key_set_put(&import->changed, hash, written_us))
+               ? NULL
+               : "there are too many changes to put them in order without manifests. " NAME_EXPORTS;
+}
+
 /* An earlier run has stored the record, but its key or its listing still counts. Returns the exit code. */
 static int pass_record(struct rf_import *import, struct rf_slice record)
 {
@@ -101,6 +140,7 @@ static int pass_record(struct rf_import *import, struct rf_slice record)
         return RF_EXIT_OK;
     }
     (void)note_key(import, &item);
+    (void)note_change(import, &(bool){false});
     return item.kind >= RF_IMPORT_BEGIN ? rf_import_copy_mark(&import->copy, &item) : RF_EXIT_OK;
 }
 
@@ -138,12 +178,17 @@ static int take_record(struct rf_import *import, struct rf_slice record)
     uint64_t              number = import->records.number;
     const char           *given = import->options->table;
     char                  why[RF_IMPORT_WHY], table[64];
-    bool                  is_there = false;
+    bool                  is_there = false, is_outdated = false;
     if (!parse_record(import, record, &item, why)) {
-        return refuse_record(import, why);
+        return (import->document.is_misordered ? refuse_order : refuse_record)(import, why);
     }
     if (item.kind >= RF_IMPORT_BEGIN) {
         return take_mark(import, &item);
+    }
+    const char *fault = note_change(import, &is_outdated);
+    import->outdated += is_outdated;
+    if (fault != NULL || is_outdated) {
+        return is_outdated ? RF_EXIT_OK : refuse_record(import, fault);
     }
     if (given != NULL && item.table.size != 0 &&
         !rf_slice_is(rf_slice(item.table.data + 1, item.table.size - 2), given)) {
@@ -203,6 +248,7 @@ static int take_records(struct rf_import *import)
             return result == RF_RECORDS_NONE ? RF_EXIT_OK
                                              : refuse_record(import, import->records.why);
         }
+        import->n_in_file++;
         code = import->records.number < import->cursor.line ? pass_record(import, record)
                                                             : take_record(import, record);
     }
@@ -239,6 +285,16 @@ static void warn_of_rows(const struct rf_import *import)
         rf_notice("warning: %llu rows were left out. The first, %s, %s",
                   (unsigned long long)records->n_left_out, place, records->left_out_why);
     }
+    if (records->csv.has_rounded) {
+        rf_notice(
+            "warning: %s has numbers that cqlsh seems to have rounded; for exact ones, export WITH FLOATPRECISION=9 AND DOUBLEPRECISION=17, or with 20 for both if there are numbers below 0.01 or doubles in collections",
+            import->input.name);
+    }
+    if (records->lacks_line_end && import->options->form.from == RF_FROM_CASSANDRA) {
+        rf_notice(
+            "warning: %s may be truncated, because cqlsh ends each row with a line break and its last row has none",
+            import->input.name);
+    }
     if (records->csv.has_kept_escape) {
         rf_notice(
             "warning: %s has \\\", which was stored with its backslash; if that is an escape, add --backslashes or --from cassandra",
@@ -256,21 +312,31 @@ static void warn_of_rows(const struct rf_import *import)
 }
 
 /* Each file has a format and a header of its own. Returns the exit code. */
-static int take_file(struct rf_import *import, const char *path)
+static int take_file(struct rf_import *import, const char *path, int64_t n_items)
 {
     struct rf_records *records = &import->records;
     int                code = RF_EXIT_FAILED;
     import->n_before = records->number;
+    import->n_in_file = 0;
     *records = (struct rf_records){.number = import->n_before, .csv.form = &import->options->form};
     if (import->options->form.columns != NULL &&
         !rf_csv_take_columns(&records->csv, records->why)) {
         rf_notice("%s", records->why);
         code = RF_EXIT_USAGE;
     } else if (rf_input_open(&import->input, path)) {
-        import->transfer.input = import->has_files ? -1 : import->input.fd;
+        import->transfer.input = import->files.n > 1 ? -1 : import->input.fd;
         code = take_input(import);
         warn_of_rows(import);
         rf_input_close(&import->input);
+    }
+    if (code == RF_EXIT_OK && n_items != RF_COUNT_UNKNOWN &&
+        import->n_in_file != (uint64_t)n_items) {
+        rf_notice("%s has %llu items, but its manifest counts %lld; download it again", path,
+                  (unsigned long long)import->n_in_file, (long long)n_items);
+        /* The record numbers of a good copy may differ, so a resumed import must read this file again. */
+        import->cursor = (struct rf_import_cursor){.line = import->n_before + 1,
+                                                   .random = import->cursor.random};
+        code = RF_EXIT_FAILED;
     }
     rf_records_fini(records);
     return code;
@@ -278,16 +344,16 @@ static int take_file(struct rf_import *import, const char *path)
 
 int rf_import_run(struct rf_import *import)
 {
-    const char *path = (const char *)import->paths.data, *end = path + import->paths.size;
+    const char *path = (const char *)import->files.paths.data;
     int         code = RF_EXIT_OK;
     if (import->options->form.key_fields.n > 1 || import->options->form.from == RF_FROM_MONGODB) {
         code = rf_import_target_require(&import->target, &import->transfer, import->copy.table);
         import->document.delimiter =
             rf_slice(import->target.delimiter, import->target.delimiter_size);
+        import->document.has_groups = import->target.has_groups;
     }
-    import->has_files = path + strlen(path) + 1 < end;
-    for (; code == RF_EXIT_OK && path < end; path += strlen(path) + 1) {
-        code = take_file(import, path);
+    for (size_t i = 0; code == RF_EXIT_OK && i < import->files.n; i++, path += strlen(path) + 1) {
+        code = take_file(import, path, rf_import_files_count(&import->files, i));
     }
     if (code == RF_EXIT_OK && import->records.number + 1 < import->cursor.line) {
         rf_notice("the input ends before the line of the cursor");

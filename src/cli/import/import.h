@@ -4,6 +4,7 @@
 
 #include "cli/import/copy.h"
 #include "cli/import/document.h"
+#include "cli/import/files.h"
 #include "cli/import/input.h"
 #include "cli/import/records.h"
 
@@ -14,55 +15,64 @@
 struct rf_import_options {
     const char        *table, *cursor, *save_cursor;
     struct rf_form     form;
-    struct rf_cli_list pads;
+    struct rf_cli_list pads, key_types;
     bool               exact;
 };
 
 /* Where a batch begins and ends. The same cursor and input give the same operations, and the cursor is their idempotency key. */
 struct rf_import_cursor {
-    unsigned long long line;   /* the `number` of a record (records.h), from 1 on */
-    unsigned long long random; /* of the import */
-    long long time_s; /* from which the times to live are counted; 0: the batch has no line yet */
-    unsigned long long n_lines; /* 0: the batch is open, and no node has got it */
+    unsigned long long line;   /* the `number` of a record (records.h), starting at 1 */
+    unsigned long long random; /* identifies the import */
+    /* The time from which TTLs are counted, or 0 while the batch is empty. */
+    long long          time_s;
+    unsigned long long n_lines; /* 0: the batch is open, and no node has received it */
 };
 
 struct rf_import_op {
-    size_t   start, size;  /* in import.text */
+    size_t   start, size;  /* within import.text */
     uint64_t number, line; /* of its record */
-    bool     done;         /* stored, or refused for good */
-    bool     sent;         /* in the last request */
+    bool     done;         /* stored, or permanently rejected */
+    bool     sent;         /* part of the last request */
 };
 
 struct rf_import {
     const struct rf_import_options *options;
     struct rf_transfer              transfer;
-    struct rf_import_cursor         cursor;
-    struct rf_import_cursor
-                       forgotten; /* a batch of an earlier run whose idempotency key has expired */
-    uint64_t           opened_us; /* when the batch got its first line, by the monotonic clock */
-    struct rf_buf      paths;     /* of all files, with a NUL behind each */
-    bool               has_files; /* several */
-    uint64_t           n_before;  /* records of the files before this one */
-    struct rf_input    input;
-    struct rf_records  records;
-    bool               names_tables; /* a record has named its own table */
-    bool               has_wrong_record;
-    struct rf_document document;
-    struct rf_import_copy copy;
-    struct rf_import_op   ops[RF_IMPORT_BATCH_OPS];
-    uint64_t keys[RF_IMPORT_KEY_PLACES]; /* a hash table: hashes of the keys of the ops; 0: free */
-    uint32_t n;
+    struct rf_import_copy           copy;
+    struct rf_import_target         target; /* the table whose properties were fetched last */
+
+    /* The input. */
+    struct rf_import_files files;
+    struct rf_input        input;
+    struct rf_records      records;
+    struct rf_document     document;
+    uint64_t               n_before;     /* the record numbers used by earlier files */
+    uint64_t               n_in_file;    /* the records of this file, without blank lines */
+    struct rf_buf          key, value;   /* the last record's decoded key, and room for its value */
+    bool                   names_tables; /* a record has named its own table */
+    bool                   has_wrong_record;
+
+    /* The batch. */
+    struct rf_import_cursor cursor;
+    /* A batch of an earlier run whose idempotency key has expired. */
+    struct rf_import_cursor forgotten;
+    uint64_t                opened_us; /* when it got its first record, on the monotonic clock */
+    struct rf_import_op     ops[RF_IMPORT_BATCH_OPS];
+    uint32_t                n;
+    uint64_t      keys[RF_IMPORT_KEY_PLACES]; /* a hash table of its keys; 0 marks a free slot */
     struct rf_buf text, body;
-    struct rf_buf key, value; /* of the last record: the bytes of its key, and room for its value */
-    size_t request_bytes; /* of operations in one request; it shrinks when a node refuses so many */
-    bool   latest_wins;   /* in the table, as the last answer has shown */
-    struct rf_import_target target;        /* the last table that was asked for */
-    struct rf_key_set       seen;          /* the keys of all records, with their tables */
-    bool                    has_forgotten; /* but for some */
-    uint64_t                repeated;      /* records whose key an earlier one had */
-    char                    first_repeat[RF_IMPORT_PLACE_SIZE];
-    uint64_t                expired;
-    uint64_t                failed;
+    size_t        request_bytes; /* size limit of a request; it shrinks after a 413 response */
+    bool          latest_wins;   /* the table is last-write-wins, according to the last response */
+
+    /* Keys that occur more than once. */
+    struct rf_key_set seen;          /* hashes of table and key */
+    bool              has_forgotten; /* `seen` is full, so it lacks some keys */
+    uint64_t          repeated;      /* records whose key an earlier one had */
+    char              first_repeat[RF_IMPORT_PLACE_SIZE];
+    /* The time of each key's latest change, if incremental exports are read without their manifests. */
+    struct rf_key_set changed;
+
+    uint64_t expired, failed, outdated;
 };
 
 /* Imports all files, in order. Returns the exit code, and prints the reason for a failure. */

@@ -4,6 +4,8 @@
 
 #include "http/scan.h"
 
+#define NOT_MONGODUMP "use mongoexport and not mongodump"
+
 static enum rf_records_result refuse(struct rf_records *records, const char *why)
 {
     snprintf(records->why, sizeof(records->why), "%s", why);
@@ -34,19 +36,27 @@ static int first_of(struct rf_scan *scan)
     return scan->at == scan->end ? -1 : *scan->at;
 }
 
+/* Recognises the output of mongodump: an archive, or a BSON document, which begins with its length, a type and a name. */
+static bool is_bson(const uint8_t *data, size_t size)
+{
+    return size >= 6 && (memcmp(data, "\x6d\xe2\x99\x81", 4) == 0 ||
+                         (data[3] == 0 && data[4] >= 1 && data[4] <= 0x13 && data[5] > ' '));
+}
+
 /* Checks the options against the input format. Returns NULL, or an error message. */
 static const char *check_form(const struct rf_form *form, bool is_csv)
 {
     if (!is_csv) {
         return form->numbers.n + form->literals.n != 0
                    ? "the input is JSON, and --numbers and --literals are for CSV"
-                   : NULL;
+               : form->null != NULL ? "the input is JSON, and --null is for CSV"
+                                    : NULL;
     }
     return form->from == RF_FROM_DYNAMODB
                ? "the input is not JSON; export as DynamoDB JSON and not as Ion, or leave out --from for CSV"
-           : form->from == RF_FROM_MONGODB
-               ? "the input is not JSON; use mongoexport and not mongodump, or leave out --from for CSV"
-               : NULL;
+           : form->from == RF_FROM_MONGODB ? "the input is not JSON; " NOT_MONGODUMP
+                                             ", or leave out --from for CSV"
+                                           : NULL;
 }
 
 /* Detects the input format once enough bytes have arrived. Returns NULL, or why the input cannot be read. */
@@ -55,8 +65,12 @@ static const char *find_format(struct rf_records *records)
     const struct rf_form *form = records->csv.form;
     const uint8_t        *data = records->in.data;
     size_t                size = records->in.size;
-    if (size < 4 && !records->ended) {
+    if (!records->ended && (size < 4 || (size < 6 && (data[3] == 0 || data[3] == 0x81)))) {
         return NULL;
+    }
+    if (is_bson(data, size)) {
+        return "the input is BSON and not JSON; " NOT_MONGODUMP
+               ", or convert a .bson file with bsondump";
     }
     if (size >= 2 && (data[0] >= 0xfe || data[0] == 0 || data[1] == 0)) {
         return "the input is saved as UTF-16 or UTF-32; save it as UTF-8, or convert it with `iconv -f UTF-16 -t UTF-8`";
@@ -172,6 +186,7 @@ static enum rf_records_result next_row(struct rf_records *records, struct rf_sli
         if (!whole && !records->ended) {
             break;
         }
+        records->lacks_line_end = !whole;
         uint64_t        line = records->n_lines + 1;
         struct rf_slice row = pass(records, records->at);
         bool            good =

@@ -30,6 +30,7 @@ struct rf_records {
     /* The number of skipped rows, and the line of the first one. */
     uint64_t      n_left_out, left_out_line;
     const char   *left_out_why;
+    bool          lacks_line_end; /* the last CSV row is not terminated */
     struct rf_csv csv;
     /* The remaining members are private. */
     /* Offsets in `in`: the record's start, and how far its end has been searched for. */

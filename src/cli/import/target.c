@@ -21,6 +21,7 @@ int rf_import_target_learn(struct rf_import_target *target, struct rf_transfer *
         .has_counters = rf_cli_is_true(ring, "has_counters"),
         .combines = is_crdt || rf_cli_is(ring, "conflict_plugin", "conflict-siblings") ||
                     rf_cli_is(ring, "conflict_plugin", "conflict-json-merge"),
+        .has_groups = json_is_object(json_object_get(ring, "key_groups")),
         .delimiter = "/",
         .delimiter_size = 1};
     snprintf(target->table, sizeof(target->table), "%s", table);

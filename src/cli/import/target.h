@@ -11,6 +11,7 @@ struct rf_import_target {
     bool   is_crdt;
     bool   has_counters;
     bool   combines;      /* a shipped conflict plugin merges each write with the existing value */
+    bool   has_groups;    /* the table has key groups, within which keys are sorted */
     char   source[128];   /* the table's identity, as a change feed reports it */
     char   delimiter[32]; /* the delimiter of the table's key groups, or "/" */
     size_t delimiter_size;

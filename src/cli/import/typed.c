@@ -1,7 +1,6 @@
 #include "cli/import/typed.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "cli/import/cells.h"
 #include "cli/items/plain.h"
@@ -103,22 +102,34 @@ static bool put_attribute(struct rf_json *json, struct rf_buf *to)
     return good && !rf_json_next_member(json, &type);
 }
 
-bool rf_typed_dynamodb(struct rf_slice record, struct rf_buf *to, bool *ret_is_deleted,
-                       char ret_why[RF_IMPORT_WHY])
+/* Parses WriteTimestampMicros, which exports write as {"N":"5"}, and Amazon's guide also shows as "5". */
+static bool take_write_time(struct rf_slice value, uint64_t *ret_us)
+{
+    value = value.data[0] == '{' ? rf_plain_member(value, "N", NULL) : value;
+    return rf_slice_number(content_of(value).size != 0 ? content_of(value) : value, ret_us) &&
+           *ret_us != 0;
+}
+
+bool rf_typed_dynamodb(struct rf_slice record, struct rf_buf *to,
+                       struct rf_dynamodb_record *ret_record, char ret_why[RF_IMPORT_WHY])
 {
     struct rf_json_quoted name = {0};
     struct rf_slice       item = only_member(rf_reader_of(record), &name);
+    uint64_t              written_us = 0;
     bool                  is_deleted = false;
     if (item.size == 0 || !rf_json_equals(name, "Item")) {
-        bool is_incremental =
-            rf_plain_find(record, "/Metadata/WriteTimestampMicros", NULL).size != 0;
-        item = is_incremental ? rf_plain_member(record, "NewImage", NULL) : record;
+        struct rf_slice written = rf_plain_find(record, "/Metadata/WriteTimestampMicros", NULL);
+        if (written.size != 0 && !take_write_time(written, &written_us)) {
+            snprintf(ret_why, RF_IMPORT_WHY, "WriteTimestampMicros must be a positive integer");
+            return false;
+        }
+        item = written.size != 0 ? rf_plain_member(record, "NewImage", NULL) : record;
         is_deleted = item.size == 0;
         item = is_deleted ? rf_plain_member(record, "Keys", NULL) : item;
     }
     struct rf_json json = rf_reader_of(item);
     if (put_members(&json, put_attribute, to)) {
-        *ret_is_deleted = is_deleted;
+        *ret_record = (struct rf_dynamodb_record){item, written_us, is_deleted};
         return true;
     }
     size_t shown = json.at < 60 ? json.at : 60;
@@ -140,26 +151,31 @@ static bool put_text(struct rf_slice value, struct rf_buf *to)
     return put_string(&json, to);
 }
 
-/* Converts a MongoDB $date. Even the relaxed format uses milliseconds for dates before 1970. */
-static bool put_date(struct rf_slice value, struct rf_buf *to)
+/* Parses the milliseconds of a $date. Even the relaxed format uses them for dates before 1970, and old versions write them as a bare number. */
+static bool take_milliseconds(struct rf_slice value, int64_t *ret_ms)
 {
-    struct rf_json json = rf_reader_of(content_of(rf_plain_member(value, "$numberLong", NULL)));
-    struct tm      day;
-    int64_t        ms = 0;
-    if (!rf_json_read_integer(&json, &ms) || !rf_json_end(&json)) {
+    struct rf_json json = rf_reader_of(
+        value.data[0] == '{' ? content_of(rf_plain_member(value, "$numberLong", NULL)) : value);
+    return rf_json_read_integer(&json, ret_ms) && rf_json_end(&json);
+}
+
+static bool put_date(struct rf_slice value, bool is_key, struct rf_buf *to)
+{
+    struct rf_cell_time time;
+    int64_t             ms = 0;
+    if (is_key && rf_cell_time(content_of(value), &time) && time.ns % 1000000 == 0) {
+        ms = time.seconds * 1000 + time.ns / 1000000;
+    } else if (!take_milliseconds(value, &ms)) {
         return put_text(value, to);
     }
-    time_t seconds = ms / 1000 - (ms % 1000 < 0);
-    if (gmtime_r(&seconds, &day) == NULL || day.tm_year < -1900 || day.tm_year > 9999 - 1900) {
-        return false;
-    }
-    rf_buf_printf(to, "\"%04d-%02d-%02dT%02d:%02d:%02d", day.tm_year + 1900, day.tm_mon + 1,
-                  day.tm_mday, day.tm_hour, day.tm_min, day.tm_sec);
-    if (ms % 1000 != 0) {
-        rf_buf_printf(to, ".%03d", (int)(ms - seconds * 1000));
-    }
-    rf_buf_append_str(to, "Z\"");
-    return true;
+    size_t   start = to->size;
+    uint32_t fraction = (uint32_t)((ms % 1000 + 1000) % 1000);
+    rf_buf_append_str(to, "\"");
+    bool good = rf_cell_put_time(ms / 1000 - (ms % 1000 < 0), fraction,
+                                 is_key || fraction != 0 ? 3 : 0, to);
+    rf_buf_append_str(to, "\"");
+    to->size = good ? to->size : start;
+    return good;
 }
 
 /* Converts a MongoDB $binary. Subtype 4 is a UUID, which is written in its usual hexadecimal form. */
@@ -182,7 +198,8 @@ static bool put_binary(struct rf_slice value, struct rf_buf *to)
     return true;
 }
 
-static bool put_wrapped(struct rf_json_quoted type, struct rf_slice value, struct rf_buf *to)
+static bool put_wrapped(struct rf_json_quoted type, struct rf_slice value, bool is_key,
+                        struct rf_buf *to)
 {
     if (rf_json_equals(type, "$oid") || rf_json_equals(type, "$symbol") ||
         rf_json_equals(type, "$uuid")) {
@@ -197,24 +214,41 @@ static bool put_wrapped(struct rf_json_quoted type, struct rf_slice value, struc
         rf_buf_append_str(to, "null");
         return true;
     }
-    return rf_json_equals(type, "$date") ? put_date(value, to)
+    return rf_json_equals(type, "$date") ? put_date(value, is_key, to)
                                          : rf_json_equals(type, "$binary") && put_binary(value, to);
 }
 
-static bool put_extended(struct rf_json *json, struct rf_buf *to)
+/* @param put converts the members and elements of the value */
+static bool put_mongodb(struct rf_json *json, bool is_key, put_fn *put, struct rf_buf *to)
 {
     struct rf_json_quoted type = {0};
     if (rf_json_peek(json) != RF_JSON_OBJECT) {
-        return rf_json_peek(json) == RF_JSON_ARRAY ? put_elements(json, put_extended, to)
+        return rf_json_peek(json) == RF_JSON_ARRAY ? put_elements(json, put, to)
                                                    : put_same(json, to);
     }
     /* only_member gets a copy of the reader. The original reader later skips whatever stays unread. */
     struct rf_slice value = only_member(*json, &type);
-    return (value.size != 0 && put_wrapped(type, value, to)) || put_members(json, put_extended, to);
+    return (value.size != 0 && put_wrapped(type, value, is_key, to)) || put_members(json, put, to);
+}
+
+static bool put_extended(struct rf_json *json, struct rf_buf *to)
+{
+    return put_mongodb(json, false, put_extended, to);
+}
+
+static bool put_extended_key(struct rf_json *json, struct rf_buf *to)
+{
+    return put_mongodb(json, true, put_extended_key, to);
 }
 
 void rf_typed_mongodb(struct rf_slice document, struct rf_buf *to)
 {
     struct rf_json json = rf_reader_of(document);
     (void)put_members(&json, put_extended, to);
+}
+
+void rf_typed_mongodb_key(struct rf_slice value, struct rf_buf *to)
+{
+    struct rf_json json = rf_reader_of(value);
+    (void)put_extended_key(&json, to);
 }

@@ -110,7 +110,7 @@ def test_keys_and_numbers(load):
 
 
 def test_an_export_of_many_files(load, tmp_path):
-    write_export(tmp_path / "full", dynamo("a", "b"), "", dynamo("c") + "{}\n")
+    write_export(tmp_path / "full", dynamo("a", "b"), "", dynamo("c") + "{}\n{}\n")
     said = load(DYNAMODB, tmp_path, code=1)[1]
     assert f"line 2 of {tmp_path}/full/data/2.json.gz" in said
     (tmp_path / "full/data/2.json.gz").unlink()
