@@ -229,3 +229,20 @@ seeds("http2", b"\0" + h2(HEADERS, ended | head_ended, 1, h2_head(b"/")) + get[1
       b"\0" + get[0] + h2(GOAWAY, 0, 0, bytes(8)) + get[1],
       b"\1" + no_window + b"".join(h2(HEADERS, ended | head_ended, 2 * i + 1, h2_head(b"/much")) for i in range(100)),
       b"\x18" + events[0] + get[1] + reset[0] + events[2], b"\x1c" + no_window + b"".join(events) + h2(WINDOW, 0, 1, struct.pack(">I", 20)))
+
+LITERALS = ["True", "{'a', 'it''s, }'}", "{1: [1.5e+10, NaN], 2: []}", "{street: 'x', zip: , at: 12:30:00.000, to: __null__}", "(0xff, , False)",
+            "{(1, 'a'): {}}", "{01067,10115}", "{a,NULL}", '{"a": [1, "\\u00e9"]}']
+seeds("cql_literal", *LITERALS)
+# Two bytes of options come first. The values are in the order of enum rf_key_type.
+SORT_KEYS = ["7", "x", "-5", "1.5e-3", "2027-01-01 00:00:00.250+0100", "498a8000-0576-11f2-8001-0123456789ab", "AP8="]
+seeds("csv", b'\0\0\xef\xbb\xbfsep=;\r\nkey;value;ttl\r\na;"b;""c""\n";1h\r\n;;\r\n', b"\1\0key_base64, value_base64, expires_at\nYQ==, Yg==, 1900000000000.0\n",
+      b'\x82\0,A,b\n0,12,"x"\n', b"\x7e\0" + "".join(f'r,{i},1900000000,"{text}"\r\n' for i, text in enumerate(LITERALS[:-1])).encode(),
+      b'\x0e\0a,b,n,l\r\nr,C:\\\\\\\\new,1.2346e+05,a\\\\nb\\\\xa0\r\nr,5\\" disk,,"a\\nb"\r\n',
+      *(bytes([6, kind]) + f"a,b\nr,{key}\nr,{key}\n".encode() for kind, key in enumerate(SORT_KEYS)))
+seeds("typed_json",
+      b'\2\0{"Item":{"a":{"S":"x"},"b":{"N":"1"},"t":{"N":"1900000000"},"v":{"M":{"l":{"L":[{"NULL":true},{"BOOL":false},{"NS":["-.5"]},{"SS":["a"]},{"BS":["AA=="]}]}}}}}\n',
+      b'\0\6{"Metadata":{"WriteTimestampMicros":{"N":"5"}},"Keys":{"a":{"S":"x"},"b":{"B":"AP8="}},"NewImage":{"a":{"S":"x"},"b":{"B":"AP8="}}}\n',
+      b'\0\3{"Metadata":{"WriteTimestampMicros":"6"},"Keys":{"a":{"S":"x"},"b":{"N":"-1.5"}}}\n',
+      b'\3\0{"a":{"$oid":"0a"},"b":{"$date":"2027-01-01T09:00:00.2Z"},"t":{"$date":{"$numberLong":"-1"}},"v":[{"$numberDecimal":"1.10"},{"$undefined":true}]}\n',
+      b'\5\2[{"a":{"u":{"$binary":{"base64":"AAECAwQFBgcICQoLDA0ODw==","subType":"04"}},"d":{"$date":5}},\n"b":[{"$numberLong":"-7"}]}]',
+      b'\1\6{\n"a":{"$numberDouble":"NaN"},"b":{"$binary":{"base64":"/w==","subType":"00"}},"v":{"$timestamp":{"t":1,"i":2}}}')
