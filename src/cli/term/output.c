@@ -20,6 +20,7 @@ struct stream {
     int  fd;
     bool exact;
     bool used;
+    int  error; /* errno of the first failed write, which is reported when the command ends */
     /* Bytes held between writes: a partial character, or a CR that LF may follow. */
     struct rf_buf in;
     struct rf_buf out;
@@ -137,15 +138,15 @@ static ssize_t write_stream(void *cookie, const char *bytes, size_t size)
     struct stream *stream = cookie;
     erase_status();
     stream->used = true;
-    if (stream->exact) {
-        return write_all(stream->fd, (const uint8_t *)bytes, size) ? (ssize_t)size : 0;
-    }
-    rf_buf_append(&stream->in, bytes, size);
+    rf_buf_append(&stream->in, bytes, stream->exact ? 0 : size);
     if (stream == &errors) { /* stderr is unbuffered, so each message arrives in one piece */
         hide_secrets(&stream->in);
         keep_message(rf_buf_slice(&stream->in));
     }
-    return write_escaped(stream, false) ? (ssize_t)size : 0;
+    bool good = stream->exact ? write_all(stream->fd, (const uint8_t *)bytes, size)
+                              : write_escaped(stream, false);
+    stream->error = good || stream->error != 0 ? stream->error : errno;
+    return good ? (ssize_t)size : 0;
 }
 
 bool rf_output_init(void)
@@ -242,7 +243,9 @@ void rf_output_captured(struct rf_buf *text)
 bool rf_output_finish(void)
 {
     erase_status();
-    return fflush(stdout) == 0 && ferror(stdout) == 0 && write_escaped(&output, true);
+    bool good = fflush(stdout) == 0 && ferror(stdout) == 0 && write_escaped(&output, true);
+    errno = output.error != 0 ? output.error : errno;
+    return good;
 }
 
 const char *rf_output_size(char ret_text[32], uint64_t bytes)
