@@ -25,7 +25,7 @@ class Empty(Request):
         form = dict(urllib.parse.parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode()))
         number, action = next(self.server.numbers), form["Action"]
         if number == 0 or (form["WebIdentityToken"], form["RoleArn"]) != ("the.identity+token", ROLE):
-            code = "InvalidIdentityToken" if number else "IDPCommunicationError"
+            code = "InvalidIdentityToken" if number else self.server.first_error
             self.answer(400, f"<ErrorResponse><Error><Code>{code}</Code></Error></ErrorResponse>".encode())
             return
         members = "".join(f"<{name}>{text}</{name}>" for name, text in credentials(f"session-{number}", "2099").items())
@@ -39,7 +39,7 @@ def credentials(token, year):
 @pytest.fixture
 def store():
     with closing(Proxy(None, handler=Empty)) as one:
-        one.numbers = itertools.count()
+        one.numbers, one.first_error = itertools.count(), "IDPCommunicationError"
         yield one
 
 
@@ -110,6 +110,14 @@ def test_a_web_identity(ls, store, tmp_path):
     assert REACHED in ls(profile)
     file.write_text("another.token")
     assert "400 InvalidIdentityToken" in ls(profile)
+
+
+@pytest.mark.slow
+def test_a_rejected_identity_token_is_retried(ls, store, tmp_path):
+    """STS rejects a valid token when it cannot fetch the identity provider's keys in time."""
+    (tmp_path / "token").write_text("the.identity+token\n")
+    store.first_error = "InvalidIdentityToken"
+    assert REACHED in ls(f"[default]\nendpoint_url = STORE\nrole_arn = {ROLE}\nweb_identity_token_file = {tmp_path}/token\n")
 
 
 @pytest.mark.slow

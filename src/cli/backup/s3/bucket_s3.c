@@ -11,6 +11,8 @@
 #define ATTEMPTS 12u /* the backoffs between them add up to about a minute */
 /* The number of attempts until the server has been reached once. It is low, because the server's address may be wrong. */
 #define FIRST_ATTEMPTS 3u
+#define MISTAKE_ATTEMPTS                                                                           \
+    5u /* for a failure that wrong settings may have caused; as botocore's default */
 #define PAUSE_MAX_US 20000000u
 
 struct s3 {
@@ -41,6 +43,7 @@ static void try_once(struct s3 *s3, const struct rf_s3_request *request,
 static bool may_try_again(struct s3 *s3, const struct rf_s3_outcome *outcome, uint32_t tries)
 {
     uint32_t most = s3->client.settings.attempts != 0 ? s3->client.settings.attempts
+                    : outcome->may_be_mistake         ? MISTAKE_ATTEMPTS
                     : atomic_load(&was_reached)       ? ATTEMPTS
                                                       : FIRST_ATTEMPTS;
     return tries < most &&
@@ -56,7 +59,7 @@ static enum rf_rc ask(struct s3 *s3, const char *name, struct rf_s3_request requ
                                         [RF_S3_PUT] = "write",
                                         [RF_S3_DELETE] = "delete",
                                         [RF_S3_LIST] = "list"};
-    struct rf_s3_outcome     outcome;
+    struct rf_s3_outcome     outcome = {0};
     uint32_t                 tries = 0;
     char                     count[32] = "";
     if (s3->url.failed || (request.action != RF_S3_PUT && rf_is_interrupted())) {

@@ -162,6 +162,7 @@ static bool bear_failure(struct rf_s3_outcome *outcome)
     int64_t now_ms = (int64_t)rf_clock_now().wall_ms, left_ms = shared.end_ms - now_ms;
     if (left_ms <= 0) {
         outcome->verdict = shared.keys.id[0] != 0 ? RF_S3_AGAIN : outcome->verdict;
+        outcome->may_be_mistake = outcome->may_be_mistake && shared.keys.id[0] == 0;
         return false;
     }
     rf_notice(

@@ -29,6 +29,8 @@ static const struct known {
     {"SignatureDoesNotMatch", RF_S3_REFUSED, "Check AWS_SECRET_ACCESS_KEY"},
     {"AuthorizationHeaderMalformed", RF_S3_REFUSED, "Check AWS_REGION and AWS_ACCESS_KEY_ID"},
     {"IDPCommunicationError", RF_S3_AGAIN, ""},
+    /* STS also returns this when it cannot fetch the identity provider's keys in time, so Amazon's SDKs retry it. */
+    {"InvalidIdentityToken", RF_S3_AGAIN, ""},
     {"Throttling", RF_S3_AGAIN, ""},
     {"ExpiredToken", RF_S3_EXPIRED, NEW_TOKEN},
     {"TokenRefreshRequired", RF_S3_EXPIRED, NEW_TOKEN},
@@ -100,6 +102,7 @@ void rf_s3_judge_error(const struct rf_s3_settings *settings, enum rf_s3_action 
     size_t size = secret ? 0 : strlen(error->message);
     size -= size != 0 && error->message[size - 1] == '.' ? 1 : 0;
     ret_outcome->verdict = meaning.verdict;
+    ret_outcome->may_be_mistake = strcmp(error->code, "InvalidIdentityToken") == 0;
     rf_err_set(&ret_outcome->error, RF_IO_ERROR, "%s returned %ld%s%s%s%.*s%s%s", settings->server,
                status, error->code[0] != 0 ? " " : "", error->code, size != 0 ? ": " : "",
                (int)size, error->message, meaning.advice[0] != 0 ? ". " : "", meaning.advice);

@@ -33,7 +33,8 @@ enum rf_s3_verdict {
 struct rf_s3_outcome {
     enum rf_s3_verdict verdict;
     uint32_t           retry_after_s;
-    struct rf_err      error; /* the failure's message, without the object's name */
+    bool               may_be_mistake; /* with RF_S3_AGAIN: wrong settings cause the same failure */
+    struct rf_err      error;          /* the failure's message, without the object's name */
 };
 
 /* Initialises a client. Thread: the first client must be started on the main thread. */
