@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/text.h"
 #include "http/client.h"
 #include "io/clock.h"
@@ -22,8 +23,10 @@ struct rf_http_exchange {
     struct rf_http_client *client;
     struct rf_http_result *result;
     bool (*take)(struct rf_slice bytes, void *user);
-    void                   *user;
-    bool                    has_head, timed_out, is_overdue;
+    void *user;
+    bool  has_head, timed_out, is_overdue;
+    bool  has_dialed,
+        has_skipped; /* it has opened a socket; it has passed over an avoided address */
     int                     socket_errno;
     curl_off_t              bytes; /* sent and received so far */
     CURLcode                code;  /* CURLE_AGAIN while the request is running */
@@ -85,6 +88,44 @@ void rf_http_client_fini(struct rf_http_client *client)
     client->curl = client->multi = NULL;
 }
 
+static bool has_address(const struct rf_http_addresses *set, uint64_t hash)
+{
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (set->hashes[i] == hash) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_address(struct rf_http_addresses *set, uint64_t hash)
+{
+    if (!has_address(set, hash)) {
+        set->n %= RF_HTTP_ADDRESSES_MAX;
+        set->hashes[set->n++] = hash;
+    }
+}
+
+void rf_http_client_avoid(const struct rf_http_client *client)
+{
+    for (uint32_t i = 0; client->avoided != NULL && i < client->dialed.n; i++) {
+        add_address(client->avoided, client->dialed.hashes[i]);
+    }
+}
+
+/* Starts the request again with all of the host's addresses, after those that were not avoided have failed. */
+static void stop_avoiding(struct rf_http_exchange *exchange)
+{
+    struct rf_http_client *client = exchange->client;
+    client->avoided->n = 0;
+    exchange->has_skipped = false;
+    exchange->error[0] = 0;
+    curl_multi_remove_handle(client->multi, client->curl);
+    exchange->code = curl_multi_add_handle(client->multi, client->curl) == CURLM_OK
+                         ? CURLE_AGAIN
+                         : CURLE_OUT_OF_MEMORY;
+}
+
 static void perform(struct rf_http_exchange *exchange)
 {
     int n = 0;
@@ -144,6 +185,24 @@ static void perform_once(CURL *curl, struct rf_http_exchange *exchange)
     exchange->result->sent = has_sent(curl);
 }
 #endif
+
+/* libcurl stays with a host's first address that accepts a connection, as a frozen node still does. If it gets no socket for an
+ * address, it goes on to the next one. */
+static curl_socket_t open_socket(void *user, curlsocktype purpose, struct curl_sockaddr *address)
+{
+    struct rf_http_exchange *exchange = user;
+    struct rf_http_client   *client = exchange->client;
+    uint64_t                 hash = rf_hash64(rf_slice(&address->addr, address->addrlen), 0);
+    (void)purpose;
+    if (client->avoided != NULL && has_address(client->avoided, hash)) {
+        exchange->has_skipped = true;
+        return CURL_SOCKET_BAD;
+    }
+    client->dialed.n = exchange->has_dialed ? client->dialed.n : 0;
+    exchange->has_dialed = true;
+    add_address(&client->dialed, hash);
+    return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+}
 
 static int on_progress(void *user, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
                        curl_off_t up)
@@ -226,6 +285,7 @@ static bool make_headers(const struct rf_http_client *client, const struct rf_ht
            add_header(headers, "If-None-Match: ", call->if_none_match) &&
            add_header(headers, "Content-Type:",
                       call->body.data == NULL ? ""
+                      : call->is_merge_patch  ? " application/merge-patch+json"
                       : call->sends_bytes     ? " application/octet-stream"
                                               : " application/json") &&
            /* Without this header, a proxy might compress the response. */
@@ -241,6 +301,12 @@ static bool is_loopback(const char *address)
     return rf_split_address(address, host, port) && rf_is_loopback(host);
 }
 
+static void set_blob(CURL *curl, CURLoption option, struct rf_slice content)
+{
+    struct curl_blob blob = {(void *)content.data, content.size, CURL_BLOB_COPY};
+    curl_easy_setopt(curl, option, &blob);
+}
+
 static void set_connection(CURL *curl, struct rf_http_exchange *exchange)
 {
     const struct rf_http_client *client = exchange->client;
@@ -252,8 +318,13 @@ static void set_connection(CURL *curl, struct rf_http_exchange *exchange)
         curl_easy_setopt(curl, CURLOPT_CAINFO, client->access.ca);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
-    curl_easy_setopt(curl, CURLOPT_SSLCERT, client->access.cert);
-    curl_easy_setopt(curl, CURLOPT_SSLKEY, client->access.key);
+    if (client->access.cert_pem.size != 0) {
+        set_blob(curl, CURLOPT_SSLCERT_BLOB, client->access.cert_pem);
+        set_blob(curl, CURLOPT_SSLKEY_BLOB, client->access.key_pem);
+    } else {
+        curl_easy_setopt(curl, CURLOPT_SSLCERT, client->access.cert);
+        curl_easy_setopt(curl, CURLOPT_SSLKEY, client->access.key);
+    }
     curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(curl, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
@@ -267,6 +338,8 @@ static void set_connection(CURL *curl, struct rf_http_exchange *exchange)
 
 static void set_callbacks(CURL *curl, struct rf_http_exchange *exchange)
 {
+    curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_socket);
+    curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, exchange);
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, exchange);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
@@ -393,6 +466,11 @@ bool rf_http_client_step(struct rf_http_client *client)
         return false;
     }
     perform_once(client->curl, exchange);
+    if (exchange->code == CURLE_COULDNT_CONNECT && exchange->has_skipped &&
+        !exchange->result->sent) {
+        stop_avoiding(exchange);
+    }
+    exchange->result->was_cut = exchange->code == CURLE_SSL_CONNECT_ERROR;
     return exchange->code == CURLE_AGAIN;
 }
 

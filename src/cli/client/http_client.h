@@ -11,6 +11,17 @@ struct rf_http_access {
     const char *token;
     const char *cert, *key; /* PEM files; without `key` the key is in `cert` */
     const char *member;     /* the node to which the contacted node forwards each request */
+    const char *token_file; /* where a rotated token is found */
+    /* The content of `cert` and `key`, which is used instead of the files unless it is empty. */
+    struct rf_slice cert_pem, key_pem;
+};
+
+#define RF_HTTP_ADDRESSES_MAX 32u
+
+/* A set of socket addresses, as hashes. When it is full, it starts again. */
+struct rf_http_addresses {
+    uint64_t hashes[RF_HTTP_ADDRESSES_MAX];
+    uint32_t n;
 };
 
 struct rf_http_client {
@@ -25,25 +36,30 @@ struct rf_http_client {
     uint64_t              deadline_us; /* on the monotonic clock; 0: no deadline */
     /* Polled about once a second while a request waits. Returning true cancels the request. May be NULL. */
     bool (*is_cancelled)(void);
+    /* A new connection skips these addresses of the host, unless it can reach no other. Borrowed; may be NULL. */
+    struct rf_http_addresses *avoided;
+    struct rf_http_addresses  dialed; /* the addresses that were tried for the current connection */
 };
 
 /* The description of one request. All pointers are borrowed. */
 struct rf_http_call {
     const char     *method, *target;
-    struct rf_slice body;        /* no body if its data is NULL */
-    bool            sends_bytes; /* the body is application/octet-stream, not JSON */
-    bool            gets_bytes;  /* a successful response may be application/octet-stream */
+    struct rf_slice body;           /* no body if its data is NULL */
+    bool            sends_bytes;    /* the body is application/octet-stream, not JSON */
+    bool            is_merge_patch; /* the body is application/merge-patch+json */
+    bool            gets_bytes;     /* a successful response may be application/octet-stream */
     /* Values of request headers, or NULL. They must contain only visible characters. */
     const char *idempotency_key, *if_match, *if_none_match;
 };
 
 struct rf_http_result {
-    uint16_t status;         /* 0 if there was no response */
-    uint32_t retry_after_s;  /* 0 if the response has no Retry-After */
-    bool     sent;           /* false: no connection was made, so the server has done nothing */
-    bool     names_replicas; /* has the header Ringfort-Replicas, as a node's item responses do */
-    uint64_t moved_us;       /* when the request started, or body bytes were last transferred */
-    char     etag[128];      /* the ETag without its quotes, or empty */
+    uint16_t status;        /* 0 if there was no response */
+    uint32_t retry_after_s; /* 0 if the response has no Retry-After */
+    bool     sent;          /* false: no connection was made, so the server has done nothing */
+    bool was_cut; /* the peer ended the TLS handshake, as a load balancer does whose node is down */
+    bool names_replicas;     /* has the header Ringfort-Replicas, as a node's item responses do */
+    uint64_t      moved_us;  /* when the request started, or body bytes were last transferred */
+    char          etag[128]; /* the ETag without its quotes, or empty */
     struct rf_buf body;
 };
 
@@ -52,7 +68,10 @@ struct rf_http_result {
 RF_CHECKED struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
                                                 struct rf_http_access access, uint32_t timeout_ms,
                                                 struct rf_err *error);
-void                        rf_http_client_fini(struct rf_http_client *client);
+/* Closes the connection and frees the handles. A later request creates new ones. */
+void rf_http_client_fini(struct rf_http_client *client);
+/* Adds the current connection's address to client->avoided. */
+void rf_http_client_avoid(const struct rf_http_client *client);
 /* Sends future requests to `url`. Returns RF_OK, or RF_INVALID_VALUE with a message. */
 RF_CHECKED struct rf_result rf_http_client_point(struct rf_http_client *client, const char *url,
                                                  struct rf_err *error);

@@ -16,6 +16,10 @@
 /* How long an idempotency key is reused: well within the default of limits.idempotency_window. */
 #define KEY_LIFE_MS 300000u
 #define NEVER UINT64_MAX
+/* Extra delay before a request that was sent is hedged to the same URL, which may well be one slow node. */
+#define SAME_URL_US SECOND_US
+#define SPARES_MAX 6u  /* extra connections to the only URL while one attempt lasts */
+#define REDIALS_MAX 2u /* immediate retries at the only URL, in the hope of reaching another node */
 
 struct attempt {
     struct rf_http_client *http;
@@ -35,8 +39,9 @@ struct race {
     struct rf_retries     retries;
     struct rf_try_verdict best; /* the classification of client->result */
     uint32_t              n_tries;
-    uint32_t              asked_urls;  /* bit set of the URLs tried in this round */
-    uint32_t              astray_urls; /* bit set of the URLs that do not lead to a node */
+    uint32_t              n_spares, n_redials; /* see SPARES_MAX and REDIALS_MAX */
+    uint32_t              asked_urls;          /* bit set of the URLs tried in this round */
+    uint32_t              astray_urls;         /* bit set of the URLs that do not lead to a node */
     /* The start time on the wall clock, which also advances while the machine is suspended. */
     uint64_t began_ms;
     uint64_t due_us;      /* earliest start of the next attempt; NEVER: no more attempts */
@@ -55,13 +60,15 @@ struct rf_result rf_node_client_init(struct rf_node_client *client, struct rf_ht
     RF_TRY(rf_http_client_init(&client->http, client->urls[client->url_at], access, timeout_ms,
                                &client->error));
     client->http.is_cancelled = rf_is_interrupted;
+    client->http.avoided = &client->avoided;
+    (void)rf_credential_refresh(&client->credential, &client->http.access, true);
     return rf_result(RF_OK);
 }
 
 void rf_node_client_fini(struct rf_node_client *client)
 {
     rf_http_client_fini(&client->http);
-    rf_http_client_fini(&client->second);
+    rf_credential_fini(&client->credential);
     rf_buf_fini(&client->result.body);
 }
 
@@ -86,6 +93,13 @@ static uint64_t time_until(uint64_t then_us)
 static void move_on(struct rf_node_client *client)
 {
     client->url_at = (client->url_at + 1) % client->n_urls;
+}
+
+/* Closes the connection to a node that has failed. Behind a load balancer or a shared DNS name, only a new one can reach another node. */
+static void leave(struct rf_http_client *http)
+{
+    rf_http_client_avoid(http);
+    rf_http_client_fini(http);
 }
 
 /* Prints a rate-limited notice about retrying. All threads of a command fail for the same reason, so only one of them prints it. */
@@ -143,6 +157,7 @@ bool rf_node_client_pause(struct rf_node_client *client, struct rf_retries *retr
     uint64_t due_us = is_limited ? plan_for_limit(client, retries)
                                  : plan_round(client, retries, client->policy.patience_s);
     if (!is_limited) {
+        leave(&client->http);
         move_on(client);
     }
     return due_us < deadline_of(client) && rf_pause(time_until(due_us), client->stop);
@@ -190,32 +205,95 @@ static uint64_t late_at(const struct race *race, const struct attempt *attempt)
                : NEVER;
 }
 
+/* True if there is only one URL, which may stand for several nodes. */
+static bool has_one_url(const struct rf_node_client *client)
+{
+    return client->n_urls == 1 && client->http.socket_path == NULL;
+}
+
+/* Returns the running attempt that started last, or else one that has ended. */
+static struct attempt *latest_open(struct race *race)
+{
+    return race->newest->is_open ? race->newest : other_than(race, race->newest);
+}
+
+/* Returns the attempt that must make room for a third one, or NULL. One that has not been sent is preferred, because aborting it leaves nothing
+ * in doubt. Of two such attempts the older one stays, so that a distant node can finish its handshake. */
+static struct attempt *find_replaced(struct race *race)
+{
+    struct attempt *older = other_than(race, race->newest);
+    return !race->newest->is_open || !older->is_open ? NULL
+           : has_sent(race->newest)                  ? older
+                                                     : race->newest;
+}
+
+/* Returns the time at which a spare attempt goes to the only URL, on a new connection. The delay doubles each time, so that
+ * a single slow node gets few of them. */
+static uint64_t spare_at(struct race *race)
+{
+    const struct attempt *latest = latest_open(race);
+    uint64_t              late_us = late_at(race, latest);
+    if (late_us == NEVER || race->n_spares == SPARES_MAX) {
+        return NEVER;
+    }
+    uint64_t delay_us = late_us - latest->result.moved_us + (has_sent(latest) ? SAME_URL_US : 0);
+    return latest->result.moved_us + (delay_us << race->n_spares);
+}
+
 /* Returns the time at which the next attempt starts, unless a running one ends first. */
 static uint64_t next_try_at(struct race *race)
 {
     const struct rf_node_client *client = race->client;
-    const struct attempt        *open = &race->attempts[race->attempts[1].is_open];
-    if (other_than(race, open)->is_open ||
-        (client->policy.tries != 0 && race->n_tries >= client->policy.tries) ||
-        next_url(race) == RF_URLS_MAX || !rf_pause(0, client->stop)) {
+    const struct attempt        *open = latest_open(race), *replaced = find_replaced(race);
+    bool                         is_spare = open->is_open && has_one_url(client);
+    uint32_t n_tries = race->n_tries - (replaced != NULL && !has_sent(replaced));
+    if ((!is_spare && (replaced != NULL || next_url(race) == RF_URLS_MAX)) ||
+        (client->policy.tries != 0 && n_tries >= client->policy.tries) ||
+        !rf_pause(0, client->stop)) {
         return NEVER;
     }
     if (race->request->is_for_item && race->was_sent &&
         rf_clock_now().wall_ms > race->began_ms + KEY_LIFE_MS) {
         return NEVER;
     }
-    uint64_t at_us = open->is_open ? late_at(race, open) : 0;
+    uint64_t at_us = is_spare ? spare_at(race) : open->is_open ? late_at(race, open) : 0;
     at_us = at_us > race->due_us ? at_us : race->due_us;
     return at_us < deadline_of(client) && time_until(deadline_of(client)) != 0 ? at_us : NEVER;
+}
+
+/* Reads the credential's files again, while no attempt is running. Returns true if they have changed. A write that may have been
+ * applied keeps its credential, because the nodes would not recognise its idempotency key under another one. */
+static bool renew_credential(struct race *race, bool is_urgent)
+{
+    struct rf_node_client        *client = race->client;
+    const struct rf_node_request *request = race->request;
+    struct rf_http_access         access = client->http.access;
+    bool is_harmless = request->is_repeatable && request->call.idempotency_key == NULL;
+    if (client->keeps_credential || (client->is_in_doubt && !is_harmless) ||
+        !rf_credential_refresh(&client->credential, &access, is_urgent)) {
+        return false;
+    }
+    for (int i = 0; i < 2; i++) {
+        race->attempts[i].http->access = access;
+        rf_http_client_fini(race->attempts[i].http);
+    }
+    return true;
 }
 
 static void begin_try(struct race *race)
 {
     struct rf_node_client *client = race->client;
     struct attempt        *attempt = &race->attempts[race->attempts[0].is_open];
+    const struct attempt  *late = other_than(race, attempt);
     struct rf_buf          target = {0};
     struct rf_err          error;
-    uint32_t               url = next_url(race);
+    uint32_t               url = has_one_url(client) ? 0 : next_url(race);
+    if (late->is_open) {
+        rf_http_client_avoid(late->http);
+    } else {
+        (void)renew_credential(race, false);
+    }
+    race->n_spares = late->is_open ? race->n_spares + 1 : 0;
     rf_assert(url < RF_URLS_MAX);
     struct rf_result pointed = rf_http_client_point(attempt->http, client->urls[url], &error);
     rf_assert(rf_ok(pointed)); /* rf_node_client_init has validated the URL */
@@ -241,14 +319,19 @@ static void begin_try(struct race *race)
 
 /* ---- Ending an attempt ---------------------------------------------------------------------- */
 
-/* Aborts an attempt, without counting it. */
+/* Aborts an attempt. It counts only if it was sent. */
 static void withdraw(struct race *race, struct attempt *attempt)
 {
-    struct rf_err error;
+    const struct attempt *other = other_than(race, attempt);
+    struct rf_err         error;
+    bool                  was_sent = has_sent(attempt);
     (void)rf_http_client_end(attempt->http, &error);
     attempt->is_open = false;
-    race->asked_urls &= ~(1u << attempt->url);
-    race->n_tries--;
+    if (!other->is_open || other->url != attempt->url) {
+        race->asked_urls &= ~(1u << attempt->url);
+    }
+    race->n_tries -= !was_sent;
+    race->client->is_in_doubt |= was_sent && race->best.ending != RF_TRY_DECIDED;
 }
 
 static void end_round(struct race *race)
@@ -327,6 +410,13 @@ static void end_try(struct race *race, struct attempt *attempt)
         request, attempt->http->address, client->policy.patience_s, &attempt->result, &error);
     uint16_t status = attempt->result.status;
     bool     is_limited = status == 429 && race->due_us != NEVER;
+    /* Neither a failed handshake nor a policy of one round is otherwise retried, although other nodes may be behind the URL. */
+    bool redials =
+        has_one_url(client) &&
+        (attempt->result.was_cut || (client->policy.rounds == 1 && status >= 502 && status <= 504));
+    if (verdict.ending < RF_TRY_REFUSED && status != 429) {
+        leave(attempt->http);
+    }
     race->last = attempt;
     race->astray_urls |= (uint32_t)verdict.is_astray << attempt->url;
     client->was_answered |= status != 0;
@@ -345,6 +435,8 @@ static void end_try(struct race *race, struct attempt *attempt)
         race->asked_urls &= ~(1u << attempt->url);
         client->url_at = attempt->url;
         race->due_us = plan_for_limit(client, &race->retries);
+    } else if (redials && race->n_redials++ < REDIALS_MAX) {
+        race->asked_urls = 0;
     } else {
         go_on(race, error.text);
     }
@@ -355,9 +447,10 @@ static void end_try(struct race *race, struct attempt *attempt)
 /* True if the attempt should be aborted. Of two attempts that must not overlap, only the first to connect is sent. */
 static bool is_needless(struct race *race, const struct attempt *attempt)
 {
+    bool is_last_spare = has_one_url(race->client) && race->due_us == NEVER;
     return race->best.ending == RF_TRY_DECIDED ||
-           (!has_sent(attempt) &&
-            (race->is_refused || (!race->may_overlap && has_sent(other_than(race, attempt)))));
+           (!has_sent(attempt) && (race->is_refused || is_last_spare ||
+                                   (!race->may_overlap && has_sent(other_than(race, attempt)))));
 }
 
 /* Advances an attempt. Returns true if it has just ended. */
@@ -372,7 +465,12 @@ static bool step(struct race *race, struct attempt *attempt)
     }
     bool has_ended = !rf_http_client_step(attempt->http);
     race->was_sent |= has_sent(attempt);
-    if (has_ended) {
+    if (has_ended && has_one_url(race->client) && attempt == find_replaced(race) &&
+        attempt == race->newest) {
+        /* A spare connection has failed, which says nothing about the attempt that is still running. */
+        withdraw(race, attempt);
+        leave(attempt->http);
+    } else if (has_ended) {
         end_try(race, attempt);
     }
     return has_ended;
@@ -387,9 +485,12 @@ static void run_race(struct race *race)
         }
         uint64_t        at_us = next_try_at(race);
         uint64_t        wait_us = time_until(least(at_us, deadline_of(race->client)));
-        struct attempt *open =
-            race->newest->is_open ? race->newest : other_than(race, race->newest);
+        struct attempt *open = latest_open(race), *replaced = find_replaced(race);
         if (time_until(at_us) == 0) {
+            if (replaced != NULL) {
+                withdraw(race, replaced);
+                leave(replaced->http);
+            }
             begin_try(race);
         } else if (open->is_open) {
             rf_http_client_wait(
@@ -400,11 +501,14 @@ static void run_race(struct race *race)
     }
 }
 
-bool rf_node_client_send(struct rf_node_client *client, const struct rf_node_request *request)
+/* Performs all attempts of a request. Returns true if it was rejected with 401, and the credential has changed since.
+ * @param may_renew otherwise the result is false */
+static bool send_once(struct rf_node_client *client, const struct rf_node_request *request,
+                      bool may_renew)
 {
-    struct rf_http_client second = client->http; /* same settings, but separate connections */
-    second.curl = client->second.curl;
-    second.multi = client->second.multi;
+    struct rf_http_client second = client->http; /* same settings, but a new connection */
+    second.curl = second.multi = NULL;
+    second.dialed.n = 0;
     struct race race = {
         .client = client,
         .request = request,
@@ -416,12 +520,21 @@ bool rf_node_client_send(struct rf_node_client *client, const struct rf_node_req
     };
     race.last = &race.attempts[0];
     client->result = (struct rf_http_result){0};
-    client->is_in_doubt = false;
     run_race(&race);
+    bool is_renewed = may_renew && client->result.status == 401 && renew_credential(&race, true);
     client->url_at = race.last->url;
-    client->second = *other_than(&race, race.last)->http;
+    rf_http_client_fini(other_than(&race, race.last)->http);
     client->http = *race.last->http;
     rf_buf_fini(&race.attempts[0].result.body);
     rf_buf_fini(&race.attempts[1].result.body);
+    return is_renewed;
+}
+
+bool rf_node_client_send(struct rf_node_client *client, const struct rf_node_request *request)
+{
+    client->is_in_doubt = false;
+    if (send_once(client, request, true)) {
+        (void)send_once(client, request, false);
+    }
     return client->result.status != 0;
 }

@@ -2,7 +2,7 @@
 #ifndef RF_CLI_CLIENT_NODE_CLIENT_H
 #define RF_CLI_CLIENT_NODE_CLIENT_H
 
-#include "cli/client/http_client.h"
+#include "cli/client/credential.h"
 #include "cli/client/pause.h"
 
 #define RF_URL_SIZE 300
@@ -37,7 +37,12 @@ struct rf_node_request {
 
 struct rf_node_client {
     /* Between requests, `http` is the client of the last attempt. */
-    struct rf_http_client  http, second;
+    struct rf_http_client    http;
+    struct rf_credential     credential;
+    struct rf_http_addresses avoided; /* addresses that have failed or were slow */
+    /* Set by a caller that resends part of an earlier request under the same idempotency key. The key holds only for one
+     * credential, so rotated files are not read meanwhile. */
+    bool                   keeps_credential;
     struct rf_retry_policy policy;
     const atomic_bool     *stop; /* when set, ends backoffs as a signal does; may be NULL */
     const char (*urls)[RF_URL_SIZE];
@@ -60,13 +65,13 @@ struct rf_retries {
 };
 
 /* Validates all URLs and files, without contacting a node. `client` must be zero-initialised except for the URLs,
- * which are borrowed. On failure, client->error has the message, and there is nothing to free. */
+ * which are borrowed, and must not move afterwards. On failure, client->error has the message, and there is nothing to free. */
 RF_CHECKED struct rf_result rf_node_client_init(struct rf_node_client *client,
                                                 struct rf_http_access access, uint32_t timeout_ms);
 void                        rf_node_client_fini(struct rf_node_client *client);
 
 /* Sends the request until a node performs or rejects it. It is retried after no response, a proxy's page, 408, 429 and
- * 5xx. Returns true if client->result has a response, whose status the caller must check. */
+ * 5xx, and once after 401 if the credential's files have changed. Returns true if client->result has a response, whose status the caller must check. */
 RF_CHECKED bool rf_node_client_send(struct rf_node_client        *client,
                                     const struct rf_node_request *request);
 /* Backs off as after a failed round, for a caller that retries parts of a request itself. Returns

@@ -1,6 +1,5 @@
 #include "cli/command/cli.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -8,7 +7,6 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "base/file.h"
 #include "cli/term/output.h"
 
 bool rf_cli_add_urls(struct rf_cli *cli, const char *list)
@@ -28,43 +26,15 @@ bool rf_cli_add_urls(struct rf_cli *cli, const char *list)
 
 void rf_cli_set_token(struct rf_cli *cli, struct rf_slice text)
 {
-    size_t from = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    size_t end = text.size;
-    while (from < end && isspace(text.data[from])) {
-        from++;
-    }
-    while (from < end && isspace(text.data[end - 1])) {
-        end--;
-    }
-    cli->token_fault =
-        end - from >= sizeof(cli->token_kept) ? "the token has more than 255 bytes" : NULL;
-    for (size_t i = from; i < end; i++) {
-        if (iscntrl(text.data[i])) {
-            cli->token_fault =
-                "the token has a line break or another control character in it, or is saved as UTF-16";
-        }
-    }
-    snprintf(cli->token_kept, sizeof(cli->token_kept), "%.*s", (int)(end - from),
-             (const char *)text.data + from);
-    cli->token = from == end ? NULL : cli->token_kept;
-    rf_output_hide(cli->token_kept);
+    cli->token_fault = rf_token_copy(text, cli->token_kept);
+    cli->token = cli->token_kept[0] == 0 ? NULL : cli->token_kept;
 }
 
 bool rf_cli_take_token_file(struct rf_cli *cli, const char *path)
 {
-    char    why[RF_FILE_WHY] = "it is empty";
-    FILE   *file = rf_file_open(path, RF_FILE_SECRET, why);
-    char   *line = NULL;
-    size_t  room = 0;
-    ssize_t size = 0;
-    cli->token = NULL;
-    while (file != NULL && cli->token == NULL && (size = getline(&line, &room, file)) > 0) {
-        rf_cli_set_token(cli, rf_slice(line, (size_t)size)); /* the first line that is not blank */
-    }
-    free(line);
-    if (file != NULL) {
-        fclose(file);
-    }
+    char why[RF_FILE_WHY];
+    cli->token =
+        rf_token_read(path, cli->token_kept, &cli->token_fault, why) ? cli->token_kept : NULL;
     if (cli->token == NULL) {
         rf_notice("cannot read a token from %s: %s", path, why);
     }

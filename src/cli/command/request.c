@@ -30,8 +30,12 @@ struct rf_result rf_cli_client(const struct rf_cli *cli, uint32_t url_at, uint32
     if (cli->token_fault != NULL) {
         return rf_err_set(&client->error, RF_INVALID_VALUE, "%s", cli->token_fault);
     }
-    struct rf_http_access access = {cli->ca, cli->token, cli->client_cert, cli->client_key,
-                                    cli->is_proxied ? cli->node : NULL};
+    struct rf_http_access access = {cli->ca,
+                                    cli->token,
+                                    cli->client_cert,
+                                    cli->client_key,
+                                    cli->is_proxied ? cli->node : NULL,
+                                    .token_file = cli->token_file};
     RF_TRY(rf_node_client_init(client, access, timeout_ms));
     client->http.deadline_us = cli->deadline_us;
     return rf_result(RF_OK);

@@ -578,6 +578,7 @@ static bool point_to(struct rf_cli *cli, const struct rf_devcluster *dev, uint32
     snprintf(path, sizeof(path), "%s/token", dev->dir);
     cli->n_urls = 1;
     cli->ca = dev->ca;
+    cli->token_file = NULL;
     return rf_cli_take_token_file(cli, path);
 }
 

@@ -195,8 +195,10 @@ int rf_import_batch_send(struct rf_import *import, uint64_t line)
                        ? take_results(import, &retries)
                        : rf_cli_problem(transfer->cli, &transfer->client.result);
         }
+        transfer->client.keeps_credential = transfer->idempotency_key != NULL;
         rf_transfer_show(transfer);
     }
+    transfer->client.keeps_credential = false;
     transfer->idempotency_key = NULL;
     if (import->text.failed || import->body.failed) {
         rf_notice("there is not enough memory");

@@ -22,7 +22,7 @@ static struct {
         *idempotency_key;
     long           ttl_s, new_ttl_s;
     struct integer by, min, max;
-    bool           raw;
+    bool           raw, merge;
 } options = {.path = ""};
 
 static bool take_integer(const char *text, struct integer *ret_integer)
@@ -87,6 +87,8 @@ static const struct rf_cli_option option_table[] = {
      .text = &options.key_file, .is_word = true},
     {"patch-file", "FILE", "read the patch from this file instead of PATCH",
      .text = &options.patch_file, .is_word = true},
+    {"merge", NULL, "the patch is a JSON Merge Patch (RFC 7396), such as {\"state\":\"sent\"}",
+     .flag = &options.merge, .stands_apart = true},
     {0},
 };
 
@@ -111,6 +113,7 @@ static int send_update(struct rf_cli *cli, struct rf_slice body, struct rf_http_
     struct rf_http_call call = {"PATCH",
                                 (const char *)target.data,
                                 body,
+                                .is_merge_patch = options.merge,
                                 .gets_bytes = true,
                                 .idempotency_key = options.idempotency_key,
                                 .if_match = options.if_match,
@@ -178,9 +181,9 @@ RF_COMMAND(
     patch, .name = "patch", .words = {"KEY PATCH", 2, 2}, .asks = RF_ANY_NODE, .run = run_patch,
     .options = option_table, .stands_apart = true,
     .takes =
-        "table ttl new-ttl return raw if-match if-none-match key-file patch-file idempotency-key deadline tries late-after",
+        "table merge ttl new-ttl return raw if-match if-none-match key-file patch-file idempotency-key deadline tries late-after",
     .help =
-        "update a value atomically with a JSON Patch; the patch '-' is read from standard input",
+        "update a value atomically with a JSON Patch or a merge patch; the patch '-' is read from standard input",
     .example = "patch order '[{\"op\":\"add\",\"path\":\"/state\",\"value\":\"sent\"}]'");
 
 static void add_integer(struct rf_buf *patch, const char *name, struct integer integer)
