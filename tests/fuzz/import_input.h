@@ -7,8 +7,9 @@
 #include "cli/import/document.h"
 #include "cli/import/records.h"
 #include "cli/items/reader.h"
+#include "http/base64.h"
 
-/* Appends the item that a record becomes. A converted document must be valid JSON, and must keep the structure of the record around it. */
+/* Appends the item that a record becomes. A converted document must be valid JSON. */
 static inline void convert_record(const struct rf_records *records, struct rf_document *document,
                                   struct rf_slice record, struct rf_buf *items)
 {
@@ -29,7 +30,14 @@ static inline void convert_record(const struct rf_records *records, struct rf_do
         record = rf_buf_slice(&document->record);
     }
     bool is_item = rf_import_item_parse(record, &room, &item, why);
-    require(is_item || form->key_fields.n == 0 || strstr(why, "nested") != NULL);
+    require(is_item || form->key_fields.n == 0);
+    if (form->key_fields.n != 0 && item.kind == RF_IMPORT_PUT) {
+        struct rf_buf value = {0};
+        require(
+            rf_base64_append(rf_slice(item.one.value.data + 1, item.one.value.size - 2), &value));
+        require(rf_reader_type(rf_buf_slice(&value)) == RF_JSON_OBJECT);
+        rf_buf_fini(&value);
+    }
     rf_buf_append_slice(items, record);
     rf_buf_fini(&room);
 }

@@ -177,8 +177,8 @@ static struct rf_slice convert_mongodb(struct rf_document *document, struct fiel
     rf_buf_clear(&document->field);
     rf_typed_mongodb_key(value, &document->field);
     struct rf_slice plain = rf_buf_slice(&document->field);
-    field->is_binary =
-        plain.size != 0 && rf_slice_eq(plain, rf_plain_find(value, "/$binary/base64", NULL));
+    field->is_binary = field->index != 0 && plain.size != 0 &&
+                       rf_slice_eq(plain, rf_plain_find(value, "/$binary/base64", NULL));
     return plain;
 }
 
@@ -286,6 +286,18 @@ static bool put_expiry(struct rf_document *document, struct rf_slice object, con
     return true;
 }
 
+/* Adds the object to the record as base64, so that the record's parser need not validate it again. */
+static void put_value(struct rf_document *document, struct rf_slice object)
+{
+    struct rf_scan scan = rf_scan_of(object);
+    for (rf_scan_blanks(&scan); scan.end > scan.at && scan.end[-1] != '}';) {
+        scan.end--; /* only white space can follow the object */
+    }
+    rf_buf_clear(&document->part);
+    rf_plain_append(rf_slice(scan.at, (size_t)(scan.end - scan.at)), &document->part);
+    rf_json_base64(&document->record, "value", rf_buf_slice(&document->part));
+}
+
 bool rf_document_take(struct rf_document *document, struct rf_slice object,
                       const char *const *fields, const char *expires_field,
                       char ret_why[RF_IMPORT_WHY])
@@ -318,8 +330,11 @@ bool rf_document_take(struct rf_document *document, struct rf_slice object,
         return false;
     }
     document->written_us = source.written_us;
-    rf_json_name(record, source.is_deleted ? "deleted" : "value");
-    rf_buf_append_slice(record, source.is_deleted ? rf_slice_str("true") : object);
+    if (source.is_deleted) {
+        rf_buf_append_str(record, ",\"deleted\":true");
+    } else {
+        put_value(document, object);
+    }
     rf_json_close(record, "}");
     snprintf(ret_why, RF_IMPORT_WHY, "there is not enough memory");
     return !record->failed && !plain->failed && !document->key.failed && !document->field.failed &&
