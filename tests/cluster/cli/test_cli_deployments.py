@@ -189,7 +189,8 @@ def test_a_merge_patch(shared):
     assert json.loads(run(shared, "patch", "--merge", "merged", '{"a":null,"b":{"c":4}}').stdout) == {"b": {"c": 4, "d": 3}}
 
 
-@pytest.mark.parametrize("words", [["changes", "--once"], ["changes"], ["export"], ["ls", "--values"], ["watch", "full"], ["get", "full"], ["status"]], ids=" ".join)
+@pytest.mark.parametrize("words", [["changes", "--once"], ["changes"], ["export"], ["ls", "--values"], ["watch", "full"], ["get", "full"], ["status"]],
+                         ids=" ".join)
 def test_a_full_disk_is_named(shared, words):
     assert shared.nodes[0].put("full", "x" * 20_000, w=3).ok
     with open("/dev/full", "w") as full:

@@ -38,7 +38,8 @@ def hanging(shared):
 
 @pytest.mark.parametrize("scenario", PLAYED, ids=str)
 def test_scenario(site, scenario):
-    play(site, scenario, CliDriver(site.cluster, [site.url], table=scenario.table, tries=TRIES).ask)
+    """Hedging is delayed, because on a busy machine it would add to the attempts that a scenario counts."""
+    play(site, scenario, CliDriver(site.cluster, [site.url], table=scenario.table, tries=TRIES, late_after="1m").ask)
 
 
 def test_a_late_node_is_overtaken(shared, hanging):
