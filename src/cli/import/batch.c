@@ -26,7 +26,7 @@ int rf_import_take_cursor(const char *text, struct rf_import *import)
         *cursor = (struct rf_import_cursor){.line = 1, .random = random};
         return got ? RF_EXIT_OK : RF_EXIT_FAILED;
     }
-    /* NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the field widths rule out an overflow */
+    /* NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion,cert-err34-c): the field widths rule out an overflow */
     if (sscanf(text, "%18llu-%16llx-%12lld-%12llu%c", &cursor->line, &cursor->random,
                &cursor->time_s, &cursor->n_lines, &rest) != 4 ||
         text[0] < '1' || text[0] > '9' || strstr(text, "--") != NULL) {

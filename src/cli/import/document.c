@@ -170,6 +170,14 @@ static struct rf_slice find_field(struct rf_slice object, const char *name, bool
     return value.size == 0 && name[0] == '/' ? rf_plain_find(object, name, is_twice) : value;
 }
 
+/* True if a plain value may have been a date or contain one, or may have been a binary sort key. Other values need no second conversion. */
+static bool needs_type(struct rf_slice value, struct field field)
+{
+    return value.size != 0 &&
+           (value.data[0] == '"' ? field.index != 0 || (value.size > 5 && value.data[5] == '-')
+                                 : value.data[0] == '{' || value.data[0] == '[');
+}
+
 /* Converts a key field of a MongoDB document to plain JSON, and notes whether it is binary. A UUID is not, because it becomes hexadecimal. */
 static struct rf_slice convert_mongodb(struct rf_document *document, struct field *field,
                                        struct rf_slice value)
@@ -189,9 +197,9 @@ static const char *add_field(struct rf_document *document, struct rf_slice objec
     const char     *field = one.name;
     enum rf_origin  from = document->form->from;
     bool            is_twice = false;
-    struct rf_slice value = find_field(from == RF_FROM_MONGODB ? typed : object, field, &is_twice);
-    if (from == RF_FROM_MONGODB && value.size != 0 && strchr("{[", value.data[0]) != NULL) {
-        value = convert_mongodb(document, &one, value);
+    struct rf_slice value = find_field(object, field, &is_twice);
+    if (from == RF_FROM_MONGODB && needs_type(value, one)) {
+        value = convert_mongodb(document, &one, find_field(typed, field, NULL));
     } else if (from == RF_FROM_DYNAMODB && !document->has_taken) {
         /* A key attribute has the same type in all items, so the first item suffices. */
         one.is_binary = rf_plain_member(find_field(typed, field, NULL), "B", NULL).size != 0;

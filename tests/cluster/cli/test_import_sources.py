@@ -219,6 +219,7 @@ def test_dates_of_mongodb_in_keys(load):
     row = '{"_id":{"r":"r","at":{"$date":%s}}}\n'
     items, _ = load("--from mongodb", text="".join(row % date for date in ('{"$numberLong":"-1000"}', "0", '"1970-01-01T01:00:01+01:00"')))
     assert list(items) == ["r/1969-12-31T23:59:59.000Z", "r/1970-01-01T00:00:00.000Z", "r/1970-01-01T00:00:01.000Z"]
+    assert list(load("--from mongodb", text='{"_id":{"$date":"2027-01-01T09:00:00Z"}}')[0]) == ["2027-01-01T09:00:00.000Z"]
     assert "years 0 to 9999" in load("--from mongodb", text=row % '{"$numberLong":"999999999999999"}', code=1)[1]
 
 
