@@ -10,8 +10,8 @@ shift
 bench_options --seconds 3 "$@"
 [[ $seconds =~ ^[1-9][0-9]*$ ]] || { echo "YCSB runs for whole seconds, at least one" >&2; bench_usage; }
 [[ $only =~ ^[Ee]?$ ]] || bench_usage
-"$here/build_java.sh" bench/ycsb
 bench_begin
+"$here/build_java.sh" bench/ycsb
 sources=$here/../bench/ycsb built=$here/../build/ycsb
 
 bench_up --nodes 3
