@@ -9,7 +9,7 @@
 
 #define CHECK_US 1000000u
 
-const char *rf_token_copy(struct rf_slice text, char ret_token[RF_TOKEN_SIZE])
+const char *rf_token_copy(struct rf_slice text, char ret_token[RF_CLI_TOKEN_SIZE])
 {
     size_t from = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
     size_t end = text.size;
@@ -19,19 +19,21 @@ const char *rf_token_copy(struct rf_slice text, char ret_token[RF_TOKEN_SIZE])
     while (from < end && isspace(text.data[end - 1])) {
         end--;
     }
-    const char *fault = end - from >= RF_TOKEN_SIZE ? "the token has more than 255 bytes" : NULL;
+    const char *fault =
+        end - from >= RF_CLI_TOKEN_SIZE ? "the token has more than 255 bytes" : NULL;
     for (size_t i = from; i < end; i++) {
         if (iscntrl(text.data[i])) {
             fault =
                 "the token has a line break or another control character in it, or is saved as UTF-16";
         }
     }
-    snprintf(ret_token, RF_TOKEN_SIZE, "%.*s", (int)(end - from), (const char *)text.data + from);
+    snprintf(ret_token, RF_CLI_TOKEN_SIZE, "%.*s", (int)(end - from),
+             (const char *)text.data + from);
     rf_output_hide(ret_token);
     return fault;
 }
 
-bool rf_token_read(const char *path, char ret_token[RF_TOKEN_SIZE], const char **ret_fault,
+bool rf_token_read(const char *path, char ret_token[RF_CLI_TOKEN_SIZE], const char **ret_fault,
                    char ret_why[RF_FILE_WHY])
 {
     FILE *file = rf_file_open(path, RF_FILE_SECRET, ret_why);
@@ -54,7 +56,7 @@ bool rf_token_read(const char *path, char ret_token[RF_TOKEN_SIZE], const char *
 
 static bool refresh_token(struct rf_credential *credential, struct rf_http_access *access)
 {
-    char        token[RF_TOKEN_SIZE], why[RF_FILE_WHY];
+    char        token[RF_CLI_TOKEN_SIZE], why[RF_FILE_WHY];
     const char *fault = NULL;
     if (access->token_file == NULL || !rf_token_read(access->token_file, token, &fault, why) ||
         fault != NULL || (access->token != NULL && strcmp(token, access->token) == 0)) {

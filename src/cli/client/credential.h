@@ -5,19 +5,19 @@
 #include "base/file.h"
 #include "cli/client/http_client.h"
 
-#define RF_TOKEN_SIZE 256
+#define RF_CLI_TOKEN_SIZE 256
 
 /* Copies a token, without the white space and the byte order mark that files and variables may have around it, and masks it in
  * messages. Returns NULL, or why the token cannot be sent. */
-const char *rf_token_copy(struct rf_slice text, char ret_token[RF_TOKEN_SIZE]);
+const char *rf_token_copy(struct rf_slice text, char ret_token[RF_CLI_TOKEN_SIZE]);
 /* Copies the first line of a file that is not blank, as rf_token_copy does. Returns false if there is none.
  * @param ret_fault receives the result of rf_token_copy */
-bool rf_token_read(const char *path, char ret_token[RF_TOKEN_SIZE], const char **ret_fault,
+bool rf_token_read(const char *path, char ret_token[RF_CLI_TOKEN_SIZE], const char **ret_fault,
                    char ret_why[RF_FILE_WHY]);
 
 /* The last valid content of the files. It starts zero-initialised. */
 struct rf_credential {
-    char          token[RF_TOKEN_SIZE];
+    char          token[RF_CLI_TOKEN_SIZE];
     struct rf_buf ca, cert, key;
     uint64_t      checked_us; /* on the monotonic clock */
 };

@@ -26,13 +26,13 @@ struct rf_cli {
     const char *node, *ca, *token, *token_file, *client_cert, *client_key;
     bool        is_proxied; /* the URLs lead to other nodes, which pass requests on to `node` */
     const char *profile; /* its name as given; after rf_profile_apply the file in force, or NULL */
-    char        token_kept[RF_TOKEN_SIZE]; /* what `token` points to */
-    const char *token_fault;               /* why the token cannot be sent; NULL: it can */
-    bool        has_token_option;          /* even an empty one overrules the environment */
-    uint32_t    timeout_ms;                /* for an answer; 0: the usual time */
-    long        tries;                     /* 0: not given */
-    uint32_t    late_ms;                   /* 0: not given */
-    uint64_t    deadline_us;               /* by the monotonic clock; 0: none */
+    char        token_kept[RF_CLI_TOKEN_SIZE]; /* what `token` points to */
+    const char *token_fault;                   /* why the token cannot be sent; NULL: it can */
+    bool        has_token_option;              /* even an empty one overrules the environment */
+    uint32_t    timeout_ms;                    /* for an answer; 0: the usual time */
+    long        tries;                         /* 0: not given */
+    uint32_t    late_ms;                       /* 0: not given */
+    uint64_t    deadline_us;                   /* by the monotonic clock; 0: none */
 
     bool help, version, confirm, yes, json;
     bool
