@@ -185,7 +185,8 @@ def test_nodes_that_do_not_answer(configured):
     """S155: two of three nodes stand still. Soon the third one refuses writes at once; it does not let them wait for a timeout with an
     unknown outcome, as it does with the first one, whose 504 counts the replicas. When the two go on, it asks them again."""
     # With this max_ahead the clock's ceiling lasts for 30 s. A write that times out while it waits for the next one is not applied.
-    cluster = configured({"cluster.dead_after": "60s", "limits.request_timeout": "200ms", "clock.max_ahead": "1m"})
+    # Each thread has its own circuit breakers, and each error closes the connection, so the next request could reach another thread.
+    cluster = configured({"cluster.dead_after": "60s", "limits.request_timeout": "200ms", "clock.max_ahead": "1m", "node.threads": 1})
     n1, *others = cluster.nodes
     until(lambda: n1.put("k", "v", w=3).status_code == 201, "all replicas answer within the short timeout")
     for node in others:

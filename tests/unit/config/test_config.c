@@ -85,7 +85,7 @@ static const char full_node[] =
     "listen: {peer: \"127.0.0.1:1\", client: \"0.0.0.0:7443\"}\n"
     "tls: {ca: ca.crt, cert: a.crt, key: a.key}\n"
     "auth: none\n"
-    "http: {http2: true, max_streams: 100}\n"
+    "http: {http2: true, max_streams: 4096}\n"
     "limits: {max_value: 8MiB, request_timeout: 2s, requests_per_second: 0, max_connections: 10000, client_memory: 256MiB,\n"
     "         max_requests: 4096, header_timeout: 10s, body_timeout: 60s, idle_timeout: 75s,\n"
     "         max_connections_per_address: 0, drain_delay: 0, idempotency_window: 15m}\n"
