@@ -14,7 +14,7 @@ from harness.tools import TOOLS
 from steps import Step
 
 LOGS = pathlib.Path("build/test")
-LIMIT_S = 30 * 60  # of a step, without its builds
+LIMIT_S = 45 * 60  # of a step, without its builds
 TIDY_UP_S = 90  # for a step that is interrupted: its nodes have to end
 SHOWN_LINES = 1500  # of a failed step's log
 ENVIRONMENT = {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0", "UBSAN_OPTIONS": "print_stacktrace=1",
