@@ -228,7 +228,10 @@ class Call:
             self._hedge_in_place(late, now)
         elif url and node.is_silent and url not in self._nodes.avoided:
             if len(self.open) > 1 or self._request.wait_s:
-                self._drop(self.open[0])
+                oldest = self.open[0]
+                self._drop(oldest)
+                if not oldest.is_sent:  # it may only have been slow to connect, and be the name's only address that works
+                    self._tried = tuple(tried for tried in self._tried if tried != oldest.url)
             self._has_hedged = True
             self._start(url)
         elif url and is_suspect and len(self.open) == 1 and self._nodes.hedges.take():

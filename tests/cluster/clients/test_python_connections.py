@@ -267,3 +267,31 @@ def test_one_event_loop_after_another(shared):
     written = asyncio.run(store.put("py/loops", "1"))
     assert asyncio.run(store.get("py/loops", "strong")).version == written.version
     asyncio.run(store.close())
+
+
+def test_an_address_that_was_slow_to_connect_is_tried_again(monkeypatch):
+    """The first connection to the only working address hangs, so the client replaces it. The second address refuses only after that, and
+    the third is silent."""
+    real, is_replaced = ringfort._asyncio.AsyncPool._connect, asyncio.Event()
+
+    async def connect(pool, one):
+        address = one.url.partition("#")[2]
+        if address == "127.0.0.1" and is_replaced.is_set():
+            return await real(pool, one)
+        if address != "127.0.0.1" and one.timeout < 3600:
+            raise ringfort._http.ConnectError("the probe has failed")
+        if address == "127.0.0.2":
+            await is_replaced.wait()
+            raise ringfort._http.ConnectError("refused")
+        if address == "127.0.0.3":
+            is_replaced.set()
+        return await asyncio.Future()
+
+    async def get(port):
+        async with ringfort.AsyncClient(urls=f"http://three.test:{port}", tries=1, timeout=3600) as store:
+            return await store.get("a", deadline=30)
+
+    monkeypatch.setattr(ringfort._asyncio.AsyncPool, "_connect", connect)
+    monkeypatch.setattr(ringfort._names.Names, "expand", lambda _, url: [f"{url}#127.0.0.{number}" for number in (1, 2, 3)])
+    with serving(lambda head: OK) as server:
+        assert asyncio.run(get(server.server_address[1])).value == b"1"
