@@ -52,7 +52,7 @@ class BasePool[C: Connection]:
     def _connect_waits(self, url: str, timeout: float) -> Iterator[float]:
         """Yields intervals to wait for a new connection, for as long as other connections to the node keep succeeding. The handshakes of a burst
         queue up, and abandoning the slow ones would only add more. A stall of this process counts as one interval."""
-        step, waited, silent = self._connect_timeout / CONNECT_CHECKS, 0.0, 0
+        step, waited, silent = min(self._connect_timeout, timeout) / CONNECT_CHECKS, 0.0, 0
         while silent < CONNECT_CHECKS and waited < min(timeout, self._timeout):
             opened = self._opened[url]
             yield step
