@@ -28,7 +28,7 @@ def go_driver():
 
 @functools.cache
 def java():
-    """The command for a class of tests/clients/java. The options make the JVM start sooner and use less processor time."""
+    """The command for a class of tests/clients/java. The options make the JVM start sooner and use less CPU time."""
     subprocess.run([ROOT / "tools/build_java.sh", "tests/clients/java"], check=True)
     built = ROOT / "build/java"
     return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp", f"{built / 'classes'}:{(built / 'classpath').read_text()}"]

@@ -13,6 +13,7 @@ from harness.clients import silent
 from harness.cluster import BIN, free_ports, until
 from harness.drivers import Printer
 from harness.edge import make_cert
+from harness.mounts import UNSHARE, needs_mount_namespace
 from harness.proxy import Answer, Doors, Proxy, Request, problem
 from harness.rights import new_token, revoke_token, set_role
 from harness.tables import make_table
@@ -20,7 +21,6 @@ from harness.transfer import environment, exported, lines, run
 
 pytestmark = pytest.mark.slow
 BEFORE_TIMEOUT = "9s"  # an attempt has ten seconds, so only another one beside it meets this deadline
-UNSHARE = ["unshare", "--map-root-user", "--mount"]
 
 
 def no_quorum(_):
@@ -66,7 +66,7 @@ def test_a_retry_uses_a_new_connection(shared):
             assert [request.connection for request in proxy.requests].count(proxy.requests[0].connection) == 1
 
 
-@pytest.mark.skipif(subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0, reason="mount namespaces need root here")
+@needs_mount_namespace
 def test_each_address_of_a_name_is_tried(shared, tmp_path):
     """The first two addresses that get the request hang. If all addresses fail, they are tried again."""
     with Doors(shared, "db.test") as doors:

@@ -1,16 +1,12 @@
 """Each address of a DNS name counts as a node. The driver runs in a mount namespace with an /etc/hosts of the test."""
-import subprocess
-
 import pytest
 from harness.cluster import until
 from harness.drivers import CLIENTS, Driver
+from harness.mounts import UNSHARE, needs_mount_namespace
 from harness.proxy import Doors
 
 NAME = "db.test"
-UNSHARE = ["unshare", "--map-root-user", "--mount"]
-pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS),
-              pytest.mark.skipif(subprocess.run([*UNSHARE, "true"], capture_output=True, check=False).returncode != 0,
-                                 reason="mount namespaces need root here")]
+pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS), needs_mount_namespace]
 
 
 class Hosts:
