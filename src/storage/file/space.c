@@ -99,6 +99,15 @@ bool rf_space_is_critical(struct rf_space *space)
 
 /* ---- Reservations ------------------------------------------------------------------------- */
 
+/* Bytes that merges leave free, so that deletes can be logged and flushed. Once those writes fail anyway, merges may take everything,
+ * because they may free space. */
+static uint64_t kept_from_merges(const struct rf_space *space)
+{
+    return atomic_load(&space->n_without) != 0 || atomic_load(&space->reserve_bytes) == 0
+               ? 0
+               : atomic_load(&space->unflushed) + atomic_load(&space->step_bytes);
+}
+
 struct rf_result rf_space_reserve(struct rf_space *space, uint64_t bytes)
 {
     const struct rf_db_config *config = &space->home->config;
@@ -110,7 +119,13 @@ struct rf_result rf_space_reserve(struct rf_space *space, uint64_t bytes)
         /* Not known: ramfs and some FUSE file systems report a size of 0. A write without space will fail. */
         return rf_result(RF_OK);
     }
-    return rf_result(free_bytes < needed ? RF_DISK_RESERVE : RF_OK);
+    return rf_result(free_bytes < needed + kept_from_merges(space) ? RF_DISK_RESERVE : RF_OK);
+}
+
+bool rf_space_is_overcommitted(const struct rf_space *space)
+{
+    return atomic_load(&space->free_bytes) <
+           atomic_load(&space->reserved) + kept_from_merges(space);
 }
 
 void rf_space_release(struct rf_space *space, uint64_t bytes)
@@ -122,7 +137,8 @@ void rf_space_release(struct rf_space *space, uint64_t bytes)
 uint64_t rf_space_for_merges(const struct rf_space *space)
 {
     uint64_t free_bytes = atomic_load_explicit(&space->free_bytes, memory_order_relaxed);
-    uint64_t reserved = atomic_load_explicit(&space->reserved, memory_order_relaxed);
+    uint64_t reserved =
+        atomic_load_explicit(&space->reserved, memory_order_relaxed) + kept_from_merges(space);
     if (atomic_load_explicit(&space->total_bytes, memory_order_relaxed) == 0) {
         return UINT64_MAX; /* not known: a write without space will fail */
     }

@@ -58,6 +58,8 @@ bool rf_space_refuses(const struct rf_space_user *user, uint64_t unwritten, uint
  * in both cases, until `release`. Thread: any. Blocks: as statvfs. */
 RF_CHECKED struct rf_result rf_space_reserve(struct rf_space *space, uint64_t bytes);
 void                        rf_space_release(struct rf_space *space, uint64_t bytes);
+/* Have writes taken space that merges had reserved, as measured last? Thread: any. */
+bool rf_space_is_overcommitted(const struct rf_space *space);
 /* Bytes that the output of another merge could take, as measured last. Thread: any. */
 uint64_t rf_space_for_merges(const struct rf_space *space);
 

@@ -338,9 +338,12 @@ static bool is_due(struct rf_part *part, const struct rf_place *place)
 
 static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
 {
-    static const struct rf_job_ops ops = {
-        .name = "estimate of garbage", .step = step, .end = end, .fini = fini};
-    struct rf_job *job = rf_job_new_beside(jobs, &ops, part);
+    static const struct rf_job_ops ops = {.name = "estimate of garbage",
+                                          .step = step,
+                                          .end = end,
+                                          .fini = fini,
+                                          .is_independent = true};
+    struct rf_job                 *job = rf_job_new_beside(jobs, &ops, part);
     if (job == NULL) {
         return NULL;
     }

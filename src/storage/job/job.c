@@ -121,6 +121,17 @@ bool rf_job_is_merge(const struct rf_job *job)
                                          job->as.rewrite.phase != RF_REWRITE_COMMIT);
 }
 
+unsigned rf_job_goals(const struct rf_job *job)
+{
+    if (job->ops == &rf_merge_ops) {
+        return rf_merge_decides_major(job) ? RF_GOAL_COMPACTION : 0;
+    }
+    if (job->ops->step == rf_rewrite_step) {
+        return RF_GOAL_FLUSH; /* a compaction may make room for a flush that has failed */
+    }
+    return job->ops->is_independent ? 0 : RF_GOAL_FLUSH | RF_GOAL_COMPACTION;
+}
+
 uint64_t rf_job_bytes(const struct rf_job *job)
 {
     return job->engine != NULL                 ? job->engine->bytes

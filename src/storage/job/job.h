@@ -20,6 +20,7 @@ struct rf_job_ops {
      * job was given up. Thread: owner. Blocks: no. */
     void (*end)(struct rf_jobs *jobs, struct rf_job *job, struct rf_result result);
     void (*fini)(struct rf_job *job); /* frees what the job holds; NULL: nothing */
+    bool is_independent;              /* no flush or compaction needs this job to succeed */
 };
 
 /* Flush and merge: rows are written into new files, which take the place of a memtable or of other files. */
@@ -35,13 +36,15 @@ struct rf_rewrite {
     struct rf_edit
         instance; /* of the part, if it has one; with filter.drops_moved: the state in which it has those rows */
     struct rf_log_point
-         flushed;  /* the part's records before it are in files once the job has committed */
-    bool is_large; /* as in struct rf_pick_limits */
+         flushed;      /* the part's records before it are in files once the job has committed */
+    bool is_large;     /* as in struct rf_pick_limits */
+    bool is_requested; /* it began while the part's major compaction was wanted */
     bool
         is_drained; /* the inputs have only rows that the instance does not take, and it has no older ones of their keys */
     bool drops_former_file; /* it deletes a file of ranges that the node has given up */
     /* Such a merge of dead rows goes on without room for all its inputs, while the disk lasts: nothing else could empty a full one. */
     bool unreserved;
+    bool shared_space; /* other jobs had reserved space at its last step */
     /* The job has called rf_manifest_commit. If that failed, the manifest may or may not name the outputs. */
     bool                 commit_tried;
     struct rf_merge_rows merge;
@@ -184,6 +187,8 @@ bool rf_flush_wanted(const struct rf_part *part);
 
 /* ---- merge.c */
 extern const struct rf_job_ops rf_merge_ops;
+/* Does the operator's major compaction fail if this merge has failed? */
+bool rf_merge_decides_major(const struct rf_job *job);
 /* If the job is a merge that has written its files, keeps it until it can commit, and returns true. */
 bool rf_merge_keep_written(struct rf_jobs *jobs, struct rf_job *job);
 /* After the part's files have changed: asks the strategy how far it is behind now. */

@@ -219,6 +219,7 @@ void rf_jobs_request_merge(struct rf_jobs *jobs)
         part->work.major = part->n_files != 0;
         part->work.major_pass = RF_PASS_FIRST;
         part->work.major_run = 0;
+        part->work.major_failures = 0;
         rf_jobs_files_changed(jobs, part);
         part->engine.sweep = part->instance != NULL ? RF_SWEEP_WANTED : RF_SWEEP_NONE;
     }

@@ -7,6 +7,7 @@
 #include "storage/part/former.h"
 #include "storage/part/find.h"
 
+#define MAJOR_ATTEMPTS 3u /* of a major compaction that finds no space */
 #define LARGE_BYTES                                                                                \
     (64u                                                                                           \
      << 20) /* of inputs, or storage.file_max if that is less: a store runs one such merge at a time */
@@ -128,15 +129,33 @@ static void set_unfinished(struct rf_jobs *jobs, struct rf_part *part, uint64_t 
     }
 }
 
-/* A merge that was given up is repeated. A failure, also of the unfinished compaction that it waits for, ends the major compaction,
- * and the operator gets the reason. */
-static void advance_major(struct rf_part_work *work, const struct rf_rewrite *self,
-                          struct rf_result result)
+/* Space may be free soon: other merges return theirs when they end, and their files are deleted a moment later. */
+static bool may_find_space_later(const struct rf_job *job)
 {
-    if (!rf_ok(result)) {
-        work->major = work->major && result.rc == RF_CONFLICT;
-        return;
+    return job->result.rc == RF_DISK_RESERVE &&
+           (job->as.rewrite.shared_space || job->part->work.major_failures + 1 < MAJOR_ATTEMPTS);
+}
+
+/* A major compaction also waits for the pieces of an unfinished one. */
+bool rf_merge_decides_major(const struct rf_job *job)
+{
+    const struct rf_rewrite *self = &job->as.rewrite;
+    return job->part->work.major && (self->is_requested || self->pick.output.token != 0) &&
+           !may_find_space_later(job);
+}
+
+/* A merge that was given up is repeated. A failure ends the major compaction, and the operator gets the reason. */
+static void note_failure(const struct rf_job *job, struct rf_result result)
+{
+    struct rf_part_work *work = &job->part->work;
+    if (result.rc != RF_CONFLICT && rf_merge_decides_major(job)) {
+        work->major = false;
     }
+    work->major_failures += result.rc == RF_DISK_RESERVE && !job->as.rewrite.shared_space;
+}
+
+static void advance_major(struct rf_part_work *work, const struct rf_rewrite *self)
+{
     if (self->filter.has_kept_for_piece && work->major_pass == RF_PASS_FIRST) {
         work->major_pass = RF_PASS_INCOMPLETE;
     }
@@ -155,12 +174,13 @@ static void end_merge(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
     if (self->filter.drops_former) {
         rf_former_end(job->part);
     }
-    if (self->pick.major || (self->pick.output.token != 0 && !rf_ok(result))) {
-        advance_major(&job->part->work, self, result);
-    }
     if (!rf_ok(result)) {
+        note_failure(job, result);
         rf_rewrite_undo(jobs, job);
     } else {
+        if (self->pick.major) {
+            advance_major(&job->part->work, self);
+        }
         count_idle_merges(job->part, self);
         uint64_t gone = drop_inputs(jobs, job), written = self->outputs.bytes;
         rf_rewrite_take_outputs(jobs, job);
@@ -352,6 +372,7 @@ static struct rf_job *begin_of(struct rf_jobs *jobs, struct rf_part *part)
     }
     rf_assert(!pick.planned || (!pick.major && !pick.drop));
     self->outputs.uncached = was_copied(jobs, part, COPIED_MS);
+    self->is_requested = part->work.major;
     self->is_large = !self->pick.drop && pick.bytes > limits.small_bytes;
     take_inputs(job);
     jobs->merge.n_large += self->is_large;

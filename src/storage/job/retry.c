@@ -141,7 +141,7 @@ static void end_retry(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
 }
 
 static const struct rf_job_ops retry_ops = {
-    .name = "reading again", .step = step_retry, .end = end_retry};
+    .name = "reading again", .step = step_retry, .end = end_retry, .is_independent = true};
 
 /* ---- Begin -------------------------------------------------------------------------------- */
 

@@ -251,8 +251,10 @@ static struct rf_result write_some(struct rf_job *job)
     release_written(job);
     self->bytes += bytes;
     if (!self->merge.end && self->next_token == 0) {
-        return rf_result(self->unreserved && rf_space_is_critical(job->space) ? RF_DISK_RESERVE
-                                                                              : RF_OK);
+        /* A merge that is not sure of its space stops before the log and flushes run out of theirs. */
+        bool is_unsure =
+            self->unreserved || (self->reserved != 0 && rf_space_is_overcommitted(job->space));
+        return rf_result(is_unsure && rf_space_is_critical(job->space) ? RF_DISK_RESERVE : RF_OK);
     }
     RF_TRY(rf_outputs_finish(&self->outputs));
     rf_merge_rows_fini(&self->merge);
@@ -337,9 +339,11 @@ struct rf_result rf_rewrite_step(struct rf_job *job)
     if (self->filter.drops_former && atomic_load(&job->part->former.stop)) {
         return rf_result(RF_CONFLICT);
     }
-    return self->phase == RF_REWRITE_START  ? start(job)
-           : self->phase == RF_REWRITE_ROWS ? write_some(job)
-                                            : commit(job);
+    struct rf_result result = self->phase == RF_REWRITE_START  ? start(job)
+                              : self->phase == RF_REWRITE_ROWS ? write_some(job)
+                                                               : commit(job);
+    self->shared_space = atomic_load(&job->space->reserved) > self->reserved;
+    return result;
 }
 
 /* ---- End ---------------------------------------------------------------------------------- */

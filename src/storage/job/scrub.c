@@ -107,7 +107,8 @@ static void end_scrub(struct rf_jobs *jobs, struct rf_job *job, struct rf_result
     }
 }
 
-static const struct rf_job_ops scrub_ops = {.name = "scrub", .step = step_scrub, .end = end_scrub};
+static const struct rf_job_ops scrub_ops = {
+    .name = "scrub", .step = step_scrub, .end = end_scrub, .is_independent = true};
 
 static bool is_pass_due(const struct rf_jobs *jobs, const struct rf_partition *partition)
 {

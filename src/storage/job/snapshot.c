@@ -213,8 +213,11 @@ static void fini_link(struct rf_job *job)
     rf_mem_free(job->as.snapshot.files);
 }
 
-static const struct rf_job_ops link_ops = {
-    .name = "snapshot", .step = rf_snapshot_step_link, .end = end_link, .fini = fini_link};
+static const struct rf_job_ops link_ops = {.name = "snapshot",
+                                           .step = rf_snapshot_step_link,
+                                           .end = end_link,
+                                           .fini = fini_link,
+                                           .is_independent = true};
 
 static struct rf_job *begin_link_of(struct rf_jobs *jobs, struct rf_part *part)
 {
@@ -354,11 +357,13 @@ static struct rf_job *begin_managing(struct rf_jobs *jobs, const struct rf_snaps
                                      const char *name)
 {
     static const struct rf_job_ops seal_ops = {
-        .name = "snapshot", .step = rf_snapshot_step_seal, .end = end_seal};
-    static const struct rf_job_ops unmake_ops = {
-        .name = "removal of a snapshot", .step = rf_snapshot_step_unmake, .end = end_unmake};
-    bool           seal = run != NULL && atomic_load(&run->rc) == RF_OK;
-    struct rf_job *job = rf_job_new(jobs, seal ? &seal_ops : &unmake_ops, NULL);
+        .name = "snapshot", .step = rf_snapshot_step_seal, .end = end_seal, .is_independent = true};
+    static const struct rf_job_ops unmake_ops = {.name = "removal of a snapshot",
+                                                 .step = rf_snapshot_step_unmake,
+                                                 .end = end_unmake,
+                                                 .is_independent = true};
+    bool                           seal = run != NULL && atomic_load(&run->rc) == RF_OK;
+    struct rf_job                 *job = rf_job_new(jobs, seal ? &seal_ops : &unmake_ops, NULL);
     if (job != NULL) {
         job->as.snapshot.run = run;
         memcpy(job->as.snapshot.name, name, sizeof(job->as.snapshot.name));

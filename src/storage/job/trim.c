@@ -239,7 +239,8 @@ static void end_trim(struct rf_jobs *jobs, struct rf_job *job, struct rf_result 
     jobs->trim.due = jobs->trim.due || may_be_more;
 }
 
-static const struct rf_job_ops trim_ops = {.name = "deletion", .step = step_trim, .end = end_trim};
+static const struct rf_job_ops trim_ops = {
+    .name = "deletion", .step = step_trim, .end = end_trim, .is_independent = true};
 
 /* Lowest sequence that only memtables hold; UINT64_MAX: none. */
 static uint64_t pinned_seq(const struct rf_jobs *jobs)

@@ -90,6 +90,7 @@ struct rf_part_work {
     bool major; /* an operator wants all runs merged into one; until that has ended */
     /* Pieces keep the tombstones that hide a row of another input, so a major compaction may need a second pass. */
     enum { RF_PASS_FIRST, RF_PASS_INCOMPLETE, RF_PASS_SECOND } major_pass;
+    uint32_t major_failures;   /* its jobs that found no space */
     uint64_t major_run;        /* the output of its last piece */
     bool     postponed;        /* as in struct rf_pick, from the last `look` */
     uint64_t unfinished_bytes; /* likewise */

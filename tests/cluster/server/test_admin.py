@@ -166,21 +166,35 @@ def test_compactions_are_jobs(own):
 
 
 @pytest.mark.slow
-def test_a_failed_compaction_stops(own):
-    """Another job of the store fails, which ends the compaction. The store then begins no further merges."""
+def test_a_failed_snapshot_does_not_end_a_compaction(own):
     node = prepare_slow_merges(own)
     (node.dir / "data/snapshots").write_text("no directory")
     assert node.request("POST", "/admin/v1/compactions").status_code == 202
     assert not node.request("POST", "/admin/v1/snapshots?wait=true", json={"table": "default"}).ok
     speed_merges_up(own)
+    assert get(node, "compactions/1?wait=true")["state"] == "done"
+    assert get(node, "tables/default/stats")["file_rows"] == 100
+
+
+@pytest.mark.slow
+def test_a_failed_compaction_stops(own):
+    """The first partition of each store cannot create a file, which ends the compaction. The stores then begin no further merges."""
+    node = prepare_slow_merges(own)
+    for i in range(100):  # their flush fails too, so the loop below outlasts the pause after a failure
+        assert node.put(f"k{i}", "v").ok
+    first = sorted(node.dir.glob("data/p[0-9]*"))[:2]
+    moved = [directory.rename(node.dir / directory.name) for directory in first]
+    assert node.request("POST", "/admin/v1/compactions").status_code == 202
     assert get(node, "compactions/1?wait=true")["state"] == "failed"
-    until(lambda: node.metric("ringfort_compactions_total"), "a merge that had begun ends")
+    for directory, path in zip(moved, first):
+        directory.rename(path)
+    speed_merges_up(own)
     # The store begins merges and flushes in the same pass, so each flush is a turn in which a further merge would begin.
     assert apply(node, "version: 1\ntable: other\nreplication: {n: 1}\n", "other").ok
     for i in range(40):
         assert node.put(f"k{i}", "v", table="other").status_code == 201
         until(lambda: node.request("POST", "/admin/v1/flush").ok, "the pause after the failure is over")
-    assert get(node, "tables/default/stats")["file_rows"] > 100
+    assert get(node, "tables/default/stats")["file_rows"] > 200
 
 
 # ---- Events ---------------------------------------------------------------------------------

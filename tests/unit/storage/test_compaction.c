@@ -386,8 +386,10 @@ static void space_is_reserved(void **state)
     assert_non_null(second);
     assert_false(rf_job_step(first)); /* each merge takes half of `bytes` */
     assert_true(rf_job_step(second));
+    assert_int_equal(0, rf_job_goals(second)); /* the operator's compaction goes on */
     assert_rc(RF_DISK_RESERVE, rf_store_job_end(place.store, second));
     finish(&place, first);
+    assert_true(rf_store_compaction_wanted(place.store));
     set_store_time(place.store, 1010000);
     work(&place);
     assert_int_equal(2, rf_store_stats(place.store).files);

@@ -160,7 +160,7 @@ static void a_compaction_does_not_fill_the_disk_and_stop(void **state)
     assert_int_equal(0, node->store->jobs.merge.unfinished_bytes);
 }
 
-/* The operator gets the failure. The compaction would otherwise wait until somebody frees space. */
+/* The operator gets the failure of the third attempt. The compaction would otherwise wait until somebody frees space. */
 static void a_major_compaction_fails_behind_one_without_room(void **state)
 {
     struct node *node = *state;
@@ -169,7 +169,7 @@ static void a_major_compaction_fails_behind_one_without_room(void **state)
     begin_compaction(node);
     leave_free(node, FILE_MAX / 4);
     rf_store_request_compaction(node->store);
-    assert_int_equal(1, wait_seconds(node, 60));
+    assert_int_equal(3, wait_seconds(node, 60));
     assert_false(rf_store_compaction_wanted(node->store));
 }
 

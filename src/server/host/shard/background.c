@@ -130,12 +130,13 @@ static void on_work(uv_work_t *request)
 
 /* ---- Tasks that wait for the store -------------------------------------------------------- */
 
-static void end_waits(struct rf_shard_host *host, enum rf_rc failure)
+/* @param goals the set of enum rf_job_goal that the failure concerns. */
+static void end_waits(struct rf_shard_host *host, enum rf_rc failure, unsigned goals)
 {
     struct rf_store_wait **at = &host->background.waits;
     while (*at != NULL) {
         struct rf_store_wait *wait = *at;
-        if (wait->is_over(wait, host, failure)) {
+        if (wait->is_over(wait, host, (wait->goal & goals) != 0 ? failure : RF_OK)) {
             *at = wait->next;
             rf_assert(host->background.n_waits[wait->kind] != 0);
             host->background.n_waits[wait->kind]--;
@@ -213,6 +214,7 @@ static bool compact_when_flushed(struct rf_store_wait *wait, struct rf_shard_hos
     rf_store_request_compaction(host->store);
     rf_background_wake(&host->base, host->base.number);
     wait->is_over = is_compacted;
+    wait->goal = RF_GOAL_COMPACTION;
     return is_compacted(wait, host, RF_OK);
 }
 
@@ -227,6 +229,7 @@ bool rf_background_work(struct rf_task *task, struct rf_thread *thread)
     rf_store_request_flush(host->store);
     host->background.used_until_us = 0; /* the first job does not rest either */
     work->wait.is_over = work->compaction != NULL ? compact_when_flushed : is_flushed;
+    work->wait.goal = RF_GOAL_FLUSH;
     rf_background_kick(host);
     bool over = rf_background_wait(host, &work->wait);
     if (over && work->compaction != NULL && work->wait.rc != RF_OK) {
@@ -252,10 +255,11 @@ static void end_job(struct rf_work_slot *slot)
     rf_assert(job != NULL);
     slot->job = NULL;
     rf_background_set_time(host);
+    unsigned         goals = rf_job_goals(job);
     struct rf_result ended = rf_store_job_end(host->store, job);
     if (!atomic_load(&host->background.stop)) {
         /* RF_CONFLICT: the store has given the job up, which is no failure. */
-        end_waits(host, ended.rc == RF_CONFLICT ? RF_OK : ended.rc);
+        end_waits(host, ended.rc == RF_CONFLICT ? RF_OK : ended.rc, goals);
         rf_background_kick(host);
     }
 }
@@ -424,7 +428,7 @@ void rf_background_kick(struct rf_shard_host *host)
     adjust_rests(host);
     begin_jobs(host);
     rf_engine_calls_kick(host);
-    end_waits(host, RF_OK); /* a snapshot may be over without a job of this store */
+    end_waits(host, RF_OK, 0); /* a snapshot may be over without a job of this store */
     if (rf_snapshot_wakes_first(host->store) && host->base.number != 0) {
         rf_background_wake(&host->base, 0); /* the first store completes the snapshot */
     }

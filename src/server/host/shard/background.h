@@ -39,10 +39,12 @@ enum rf_wait_kind {
 /* A task that is over when the store has done something. Its `run` calls rf_background_wait. */
 struct rf_store_wait {
     struct rf_task task;
-    /* Called once at first, after each job of the store, and by rf_background_kick. @param failure of that job, or RF_OK. */
+    /* Called once at first, after each job of the store, and by rf_background_kick. @param failure of that job if `goal` needed it,
+     * or RF_OK. */
     bool (*is_over)(struct rf_store_wait *wait, struct rf_shard_host *host, enum rf_rc failure);
     enum rf_rc            rc; /* the outcome; RF_DRAINING when the node stopped first */
     enum rf_wait_kind     kind;
+    unsigned              goal; /* enum rf_job_goal; 0: no job's failure concerns it */
     struct rf_store_wait *next;
 };
 
