@@ -43,6 +43,7 @@ type call struct {
 	mayReuse    bool      // the next attempt may use an idle connection
 	hasRenewed  bool      // the credential has been replaced once
 	unreachable []*node   // nodes to which an attempt could not connect
+	passedOver  []*node   // nodes that were so slow to connect that another address of their name was tried
 	inDoubt     bool      // an attempt that has ended may have been applied
 	best        *response // the most informative failure so far
 	refused     bool      // that failure is not retryable
@@ -332,9 +333,11 @@ func (c *call) continuesTry(failed *try, nodes []*node) bool {
 }
 
 // otherAddress returns another node with the same URL that this call has not found unreachable and is not using, or nil.
+// One that was passed over may only be slow, so it gets another attempt as soon as that replaces no running one.
 func (c *call) otherAddress(of *node, nodes []*node) *node {
 	return c.breaker.choose(slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool {
-		return n.url != of.url || slices.Contains(c.unreachable, n) || slices.ContainsFunc(c.open, func(one *try) bool { return one.node == n })
+		return n.url != of.url || slices.Contains(c.unreachable, n) || (len(c.open) == 2 && slices.Contains(c.passedOver, n)) ||
+			slices.ContainsFunc(c.open, func(one *try) bool { return one.node == n })
 	}), nil)
 }
 

@@ -114,7 +114,7 @@ func (c *call) fallBack(nodes []*node) time.Duration {
 	if rest := fallbackDelay - time.Since(c.newest.began); rest > 0 {
 		return rest
 	}
-	c.unreachable = append(c.unreachable, last.node)
+	c.passedOver = append(c.passedOver, last.node)
 	return c.raceAgainst(last, other)
 }
 

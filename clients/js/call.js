@@ -95,6 +95,9 @@ export class Call {
   /** The nodes to which an attempt could not connect.
    * @type {Node[]} */
   #unreachable = [];
+  /** The nodes that were so slow to connect that another address of their name was tried.
+   * @type {Node[]} */
+  #passedOver = [];
   #inDoubt = false; // an attempt that has ended may have been applied
   /** The most informative failure so far.
    * @type {Answer & { node: Node } | undefined} */
@@ -293,15 +296,17 @@ export class Call {
     const last = this.#open[this.#open.length - 1], other = last.isSent ? undefined : this.#otherAddress(last.node, nodes);
     const restMs = this.#lastStart + FALLBACK_MS - performance.now();
     if (!other || restMs > 0) return other ? restMs : Infinity;
-    this.#unreachable.push(last.node);
+    this.#passedOver.push(last.node);
     return this.#raceAgainst(last, other);
   }
 
   /** Returns another node with the same URL that this call has not found unreachable and is not using.
+   * One that was passed over may only be slow, so it gets another attempt as soon as that replaces no running one.
    * @param {Node} node
    * @param {Node[]} nodes */
   #otherAddress({ url }, nodes) {
-    return this.#breaker.choose(nodes.filter((node) => node.url === url && !this.#unreachable.includes(node) && !this.#open.some((one) => one.node === node)));
+    const excluded = [...this.#unreachable, ...this.#open.map((one) => one.node), ...(this.#open.length === 2 ? this.#passedOver : [])];
+    return this.#breaker.choose(nodes.filter((node) => node.url === url && !excluded.includes(node)));
   }
 
   /** Starts an attempt that competes with one that is still connecting. If two attempts are running, the new one

@@ -1,4 +1,7 @@
 """Each address of a DNS name counts as a node. The driver runs in a mount namespace with an /etc/hosts of the test."""
+import threading
+import time
+
 import pytest
 from harness.cluster import until
 from harness.drivers import CLIENTS, Driver
@@ -65,3 +68,38 @@ def test_the_last_addresses_outlast_a_failed_lookup(shared, doors, hosts, name):
         assert "error" in store.ask("get", key="none")
         doors.follow(lambda request: request.forward())
         assert store("get", key="none") is None
+
+
+def test_an_address_that_is_slow_to_connect_is_not_given_up(shared, doors, hosts, name):
+    """Only the second address that the client tries works. Its handshakes take so long that the client may replace it with the third."""
+    order, ordering = [], threading.Lock()
+
+    def delay_handshakes(proxy, serve):
+        def accept(*connection):
+            with ordering:
+                if proxy not in order:
+                    order.append(proxy)
+            if order.index(proxy) == 1:
+                time.sleep(0.6)
+                serve(*connection)
+            else:
+                doors.over.wait()
+        return accept
+    for proxy in doors.proxies:
+        proxy.finish_request = delay_handshakes(proxy, proxy.finish_request)
+    hosts.point_at(doors.proxies)
+    with Driver(name, shared, wrapper=hosts.wrapper, urls=doors.urls[:1], tries=1, timeout=600) as store:
+        assert store("get", key="none") is None
+
+
+def test_a_change_feed_leaves_a_hung_address(shared, doors, hosts, name):
+    """The long poll's timeout is longer than the test may take, so only a probe can end it."""
+    key = f"feed/{name}"
+    hosts.point_at(doors.proxies)
+    with Driver(name, shared, wrapper=hosts.wrapper, urls=doors.urls[:1], timeout=600) as store:
+        store("put", key=key, value="1")
+        doors.hang_at(lambda request: "wait" in request.query)
+        store.begin("changes", prefix=key)
+        until(lambda: doors.hung, "it waits")
+        assert shared.nodes[0].delete(key).ok
+        until(lambda: {"key": key, "deleted": True} in store.lines, "the change comes")
