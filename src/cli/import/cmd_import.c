@@ -119,11 +119,18 @@ static const char *check_options(void)
                : NULL;
 }
 
+/* The rows of another database's export are distinct, so a key that repeats lacks a part. */
+static bool has_lost_rows(const struct rf_import *import)
+{
+    return import->repeated != 0 && import->latest_wins && options.form.from != RF_FROM_ANY &&
+           options.form.key_fields.n != 0;
+}
+
 static void warn_of_keys(const struct rf_import *import)
 {
     if (import->repeated != 0 && import->transfer.items != 0 && !import->copy.is_feed) {
-        rf_notice("warning: %llu records have %s an earlier one with the same key, first at %s%s",
-                  (unsigned long long)import->repeated,
+        rf_notice("%s%llu records have %s an earlier one with the same key, first at %s%s",
+                  has_lost_rows(import) ? "" : "warning: ", (unsigned long long)import->repeated,
                   import->latest_wins ? "replaced" : "been added to", import->first_repeat,
                   options.form.key_fields.n != 0
                       ? "; if the key has more parts, repeat --key-field for each"
@@ -249,7 +256,10 @@ static int run_import(struct rf_cli *cli)
     warn_of_keys(import);
     warn_of_expiry(import);
     print_rest(import, code);
-    code = code == RF_EXIT_OK && import->failed != 0 ? RF_EXIT_FAILED : code;
+    if (code == RF_EXIT_OK &&
+        (import->failed != 0 || import->has_misread || has_lost_rows(import))) {
+        code = RF_EXIT_FAILED;
+    }
     if (code == RF_EXIT_OK && cli->json) {
         code = rf_cli_print_json(json_pack("{ss,sI,sI}", "title", "Done", "items",
                                            (json_int_t)import->transfer.items, "expired",

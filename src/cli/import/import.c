@@ -276,7 +276,7 @@ static int take_input(struct rf_import *import)
                : rf_import_batch_send(import, import->records.number + 1);
 }
 
-static void warn_of_rows(const struct rf_import *import)
+static void warn_of_rows(struct rf_import *import)
 {
     const struct rf_records *records = &import->records;
     char                     place[RF_IMPORT_PLACE_SIZE];
@@ -306,8 +306,9 @@ static void warn_of_rows(const struct rf_import *import)
             import->input.name);
     } else if (records->csv.had_two_layers) {
         rf_notice(
-            "warning: %s has its backslashes escaped only once, and some were misread before that showed; import it again with --backslashes",
+            "%s has its backslashes escaped only once, and some were misread before that showed; import it again with --backslashes",
             import->input.name);
+        import->has_misread = true;
     }
 }
 

@@ -67,6 +67,7 @@ struct rf_import {
     /* Keys that occur more than once. */
     struct rf_key_set seen;          /* hashes of table and key */
     bool              has_forgotten; /* `seen` is full, so it lacks some keys */
+    bool              has_misread;   /* some values were stored wrongly, which showed only later */
     uint64_t          repeated;      /* records whose key an earlier one had */
     char              first_repeat[RF_IMPORT_PLACE_SIZE];
     /* The time of each key's latest change, if incremental exports are read without their manifests. */

@@ -136,8 +136,9 @@ static bool check_period(const struct rf_dynamodb_export *last, struct rf_dynamo
     } else if (next->from_ms < last->to_ms) {
         /* An incremental export has no record of an item that was both created and deleted within its period. */
         rf_notice(
-            "warning: %s begins at %s, before %s ends at %s. An item that was created between these times and deleted later may remain. To avoid that, start each export exactly where the previous one ends",
+            "the exports overlap: %s begins at %s, before %s ends at %s. An item that was created between these times and deleted later would remain. Export that period again, starting exactly where the previous export ends",
             next->dir.text, start, last->dir.text, end);
+        return false;
     }
     return true;
 }

@@ -114,11 +114,15 @@ def test_files_must_match_their_manifest(load, root):
     assert states(load(f"{ORDERS} {re.search('--cursor [^ ]+', said)[0]}", root)[0]) == LATEST, "a resumed import reads the whole file again"
 
 
+def test_an_incomplete_key_is_an_error(load):
+    said = load("--from cassandra --columns p,k --key-field p", text="a,1\na,2\n", code=1)[1]
+    assert "1 records have replaced an earlier one" in said and "repeat --key-field" in said and "warning" not in said
+
+
 def test_exports_must_form_one_history(load, root):
     assert "gap between the exports" in refused(load, root / FULL, root / THIRD)
     change_summary(root / THIRD, exportFromTime="2027-01-01T23:00:00.000Z")
-    items, said = load(ORDERS, root)
-    assert states(items) == LATEST and "deleted later may remain" in said
+    assert "the exports overlap" in refused(load, root)
     change_summary(root / FULL, exportTime="2027-01-03T00:00:00.000Z")
     items, said = load(ORDERS, root)
     assert states(items) == {"ann/1": "new", "ann/2": "new"} and said.count("is skipped") == 2
@@ -126,7 +130,8 @@ def test_exports_must_form_one_history(load, root):
     assert "both are full exports" in refused(load, root / FULL, other)
     change_summary(other, tableArn="arn:aws:dynamodb:eu-west-1:1:table/other")
     assert "different tables" in refused(load, root) and "different tables" in refused(load, other, root / SECOND)
-    assert len(load(ORDERS, root / FULL, other)[0]) == 2, "full exports of several tables can be merged on purpose"
+    items, said = load(ORDERS, root / FULL, other, code=1)
+    assert len(items) == 2 and "2 records have replaced" in said, "full exports of several tables are merged, but these share their keys"
 
 
 def test_an_incremental_export_may_be_empty(load, root):

@@ -116,13 +116,14 @@ def test_an_export_of_many_files(load, tmp_path):
     (tmp_path / "full/data/2.json.gz").unlink()
     assert "not complete" in load(DYNAMODB, tmp_path, code=1)[1]
     (tmp_path / "full/data/2.json").write_text(dynamo("c", "d", "a"))
-    items, said = load(f"{DYNAMODB} {re.search('--cursor [^ ]+', said)[0]}", tmp_path)
+    items, said = load(f"{DYNAMODB} {re.search('--cursor [^ ]+', said)[0]}", tmp_path, code=1)
     assert items.keys() == set("abcd") and "2 items" in said and "1 records have replaced" in said
     head = '{"Metadata":{"WriteTimestampMicros":{"N":"1"}},"Keys":{"pk":{"S":'
     write_export(tmp_path / "later", head + '"a"}}}\n' + head + '"e"}},"NewImage":{"pk":{"S":"e"}}}\n', data="../data")
     assert "several exports" in load(DYNAMODB, tmp_path, code=1)[1]
     assert load(DYNAMODB, tmp_path / "later")[0].keys() == set("bcde")
-    assert load(DYNAMODB, tmp_path / "full/data")[0].keys() == set("abcde"), "a folder needs no manifest"
+    (tmp_path / "full/data/2.json").write_text(dynamo("c", "d", "f"))
+    assert load(DYNAMODB, tmp_path / "full/data")[0].keys() == set("abcdef"), "a folder needs no manifest"
 
 
 def test_gzip_is_whole_or_an_error(load, tmp_path):
@@ -142,9 +143,10 @@ def test_nothing_is_lost_in_silence(load):
         ("", '{"key":"\\u0061","text":""}\n{"key_b64":"YQ","text":""}', "1 records have replaced"),
         ("", "key,value\na,1\n ,\n", "line 3, has only blanks"), ("--key-field id", "id\n \n", "line 2, has only blanks"),
         (CQLSH, "id,v\n1,2\n", "repeats the names"), ("--key-field id", 'id,v\n1,5\\" disk\n', "stored with its backslash"),
-        (CQLSH, "1,C:\\\\new\n2,C:\\\\old\n", "again with --backslashes"), ("--key-field a --key-field b", "a,b\nx#y,z\n", "within a part"),
+        ("--key-field a --key-field b", "a,b\nx#y,z\n", "within a part"),
     ]:
         assert words in load(options, text=text)[1]
+    assert "again with --backslashes" in load(CQLSH, text="1,C:\\\\new\n2,C:\\\\old\n", code=1)[1]
 
 
 def test_what_is_wrong_is_named(load):
