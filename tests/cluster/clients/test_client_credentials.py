@@ -6,7 +6,7 @@ import pytest
 from harness.cluster import until
 from harness.drivers import CLIENTS, Driver
 from harness.edge import make_cert
-from harness.proxy import Proxy, problem
+from harness.proxy import Answer, Proxy, problem
 from harness.rights import new_token, revoke_token
 
 pytestmark = [pytest.mark.needs("go", "java"), pytest.mark.slow, pytest.mark.parametrize("name", CLIENTS)]
@@ -68,6 +68,21 @@ def test_a_write_in_doubt_is_not_retried_with_another_token(shared, file, name, 
         assert set(tokens_of(proxy.requests)) == {old} and store("get", key=key) == "1"
 
 
+def test_a_write_is_not_retried_with_another_token_after_a_401_of_a_gateway(shared, file, name):
+    """A gateway may have forwarded the request, whatever its own response says."""
+    key, new = f"gateway/{name}", new_token(shared, f"gateway-{name}", "admin")
+
+    def forward_and_reject(request):
+        proxy.rule = lambda request: request.forward()
+        request.forward()
+        file.write_text(new)
+        return Answer(401, b"Unauthorized")
+    with Proxy(shared) as proxy, Driver(name, shared, urls=[proxy.url], token=None, token_file=str(file), hedging=False, timeout=600) as store:
+        proxy.rule = forward_and_reject
+        assert store.ask("incr", key=key, by=1).get("outcome") == "unknown"
+        assert store("get", key=key) == "1"
+
+
 def test_a_new_token_file_is_used_before_the_old_token_fails(shared, file, name):
     """An empty or missing file keeps the previous token, also when a 401 makes the client read it."""
     new = new_token(shared, f"early-{name}", "admin")
@@ -103,3 +118,17 @@ def test_a_new_ca_file_is_used(shared, tmp_path, name):
         assert "error" in store.ask("get", key="none")
         shutil.copy(shared.dir / "ca.crt", ca)
         until(lambda: "result" in store.ask("get", key="none"), "it trusts the nodes")
+
+
+def test_a_tls_failure_makes_the_call_read_the_ca_file_again(shared, tmp_path, name):
+    """The file is replaced after the call has begun, just before its first handshake."""
+    ca, _ = make_cert(shared.dir, "ringfort://dev/role/other", tmp_path / "ca")
+    with Proxy(shared) as proxy, Driver(name, shared, urls=[proxy.url], ca=str(ca), hedging=False, timeout=600) as store:
+        serve = proxy.finish_request
+
+        def replace_and_serve(*connection):
+            proxy.finish_request = serve
+            shutil.copy(shared.dir / "ca.crt", ca)
+            serve(*connection)
+        proxy.finish_request = replace_and_serve
+        assert store("put", key=f"ca/{name}", value="1") == "1"

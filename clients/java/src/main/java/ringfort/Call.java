@@ -8,6 +8,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import javax.net.ssl.SSLException;
 import ringfort.Credentials.Credential;
 import ringfort.Response.Rank;
 import ringfort.RingfortException.Outcome;
@@ -289,6 +290,9 @@ final class Call {
                 trace.end(attempt, null, null);
             } else {
                 fail(attempt, attempt.error);
+                if (attempt.error instanceof SSLException) {
+                    renewCredential();
+                }
             }
             return false;
         }
@@ -305,6 +309,7 @@ final class Call {
             planRetry(attempt.node, response);
             return false;
         }
+        isInDoubt |= response.outcome() == Outcome.UNKNOWN; // even after a 401, if that is a gateway's
         if (response.status == 401 && renewCredential()) {
             return false;
         }
@@ -318,7 +323,6 @@ final class Call {
         best = response;
         isRefused = true;
         triesLeft = 0;
-        isInDoubt |= response.outcome() == Outcome.UNKNOWN;
         return open.isEmpty();
     }
 
@@ -331,15 +335,15 @@ final class Call {
 
     /** Starts again if the credential has changed. A write in doubt is never retried with another one, which could have another token id. */
     private boolean renewCredential() {
-        if (hasRenewedCredential || (request.isWrite() && (isInDoubt || !open.stream().allMatch(Attempt::withdraw)))) {
+        if (hasRenewedCredential || (request.isWrite() && (isInDoubt || isAnySent()))) {
             return false;
         }
-        hasRenewedCredential = true;
         Credential renewed = cluster.credentials.reread();
-        if (renewed.equals(credential)) {
+        if (renewed.equals(credential) || (request.isWrite() && !open.stream().allMatch(Attempt::withdraw))) {
             return false;
         }
         abandon();
+        hasRenewedCredential = true;
         credential = renewed;
         triesLeft++;
         retryDue = 0;
