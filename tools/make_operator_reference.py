@@ -99,9 +99,9 @@ no node is reachable, they fail immediately, unless `--tries` is given. `--deadl
   without an idempotency key is sent to a fallback only if the earlier attempt has certainly not taken effect.
 * If a failed write may have taken effect, the command says so, and `-o json` prints `"write_outcome":"unknown"`. Retry it with the `--idempotency-key` from
   the message.
-* `watch` and `changes` fail over from an unresponsive node after about three seconds. With a single URL, that takes up to half a minute.
+* `watch` and `changes` fail over from an unresponsive node after about three and eight seconds respectively.
 * A single URL may be a TCP load balancer, or a DNS name with several addresses. Retries and hedged requests use a new connection, and prefer another address.
-  Once a request has been sent, a hedged request to the same URL waits a second longer.
+  If two attempts are already waiting for a response, a third starts a second later, and replaces the older one.
 * A running command reads its token file, client certificate and CA file again when they change, and after a 401. A write whose outcome is unknown is not
   retried with a new credential, because its idempotency key holds only for the old one.
 * With a [`local` table](regions.md), all these commands stay in the region of the first URL, provided that this URL has the address that `ringfort status`

@@ -16,8 +16,8 @@
 /* How long an idempotency key is reused: well within the default of limits.idempotency_window. */
 #define KEY_LIFE_MS 300000u
 #define NEVER UINT64_MAX
-/* Extra delay before a request that was sent is hedged to the same URL, which may well be one slow node. */
-#define SAME_URL_US SECOND_US
+/* Extra delay before a hedged request replaces one that was sent. Their URL may be one slow node, and an aborted write is in doubt. */
+#define REPLACE_US SECOND_US
 #define SPARES_MAX 6u  /* extra connections to the only URL while one attempt lasts */
 #define REDIALS_MAX 2u /* immediate retries at the only URL, in the hope of reaching another node */
 
@@ -236,8 +236,9 @@ static uint64_t spare_at(struct race *race)
     if (late_us == NEVER || race->n_spares == SPARES_MAX) {
         return NEVER;
     }
-    uint64_t delay_us = late_us - latest->result.moved_us + (has_sent(latest) ? SAME_URL_US : 0);
-    return latest->result.moved_us + (delay_us << race->n_spares);
+    const struct attempt *replaced = find_replaced(race);
+    return latest->result.moved_us + ((late_us - latest->result.moved_us) << race->n_spares) +
+           (replaced != NULL && has_sent(replaced) ? REPLACE_US : 0);
 }
 
 /* Returns the time at which the next attempt starts, unless a running one ends first. */

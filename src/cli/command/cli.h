@@ -29,7 +29,7 @@ struct rf_cli {
     char        token_kept[RF_CLI_TOKEN_SIZE]; /* what `token` points to */
     const char *token_fault;                   /* why the token cannot be sent; NULL: it can */
     bool        has_token_option;              /* even an empty one overrules the environment */
-    uint32_t    timeout_ms;                    /* for an answer; 0: the usual time */
+    uint32_t    timeout_ms;                    /* response timeout; 0: the default */
     long        tries;                         /* 0: not given */
     uint32_t    late_ms;                       /* 0: not given */
     uint64_t    deadline_us;                   /* by the monotonic clock; 0: none */

@@ -7,8 +7,7 @@
 #include "cli/items/transfer.h"
 #include "cli/term/output.h"
 
-#define WAIT_MS 15000u      /* long-poll time: how long a node may delay an empty response */
-#define SHORT_WAIT_MS 5000u /* used with several URLs, so that a hung node is noticed sooner */
+#define WAIT_MS 5000u /* long-poll time; short, so that a hung node is noticed soon */
 #define ONCE_ROUNDS 7u
 #define STALL_PAUSE_US 1000000u
 #define BEGIN "{\"listing\":\"begin\"}"
@@ -116,7 +115,6 @@ static bool outwait_stall(const struct rf_slice page[N_MEMBERS], uint32_t *n_sta
 static int follow(struct rf_transfer *transfer, json_t *saved)
 {
     struct rf_buf target = {0}, body = {0};
-    uint32_t      wait_ms = transfer->client.n_urls > 1 ? SHORT_WAIT_MS : WAIT_MS;
     bool          has_caught_up = false, has_warned = false;
     uint32_t      n_stalled = 0;
     int           code = RF_EXIT_OK;
@@ -131,7 +129,7 @@ static int follow(struct rf_transfer *transfer, json_t *saved)
     }
     for (; !(options.once && has_caught_up) && ferror(stdout) == 0; saved = NULL) {
         struct rf_slice page[N_MEMBERS] = {0};
-        transfer->client.policy.late_ms = RF_TRANSFER_LATE_MS + (has_caught_up ? wait_ms : 0);
+        transfer->client.policy.late_ms = RF_TRANSFER_LATE_MS + (has_caught_up ? WAIT_MS : 0);
         code = target.failed || body.failed
                    ? RF_EXIT_FAILED
                    : ask(transfer, (const char *)target.data, rf_buf_slice(&body), page);
@@ -152,7 +150,7 @@ static int follow(struct rf_transfer *transfer, json_t *saved)
         rf_buf_clear(&body);
         rf_buf_printf(&body, "{\"cursor\":%.*s", TEXT_OF(page[CURSOR]));
         if (has_caught_up) {
-            rf_buf_printf(&body, ",\"wait\":\"%ums\"", wait_ms);
+            rf_buf_printf(&body, ",\"wait\":\"%ums\"", WAIT_MS);
         }
         rf_buf_append_str(&body, "}");
     }

@@ -12,9 +12,8 @@
 #include "http/base64.h"
 
 #define PAGE_MAX 1000L
-#define WAIT_S 25u /* long-poll time; shorter than a transfer's timeout */
 /* A long-poll time below RF_TRANSFER_LATE_MS, so that a missing response reveals a hung node. */
-#define SHORT_WAIT_S 2u
+#define WAIT_S 2u
 
 static struct {
     const char        *table, *key_file, *start, *end, *cursor;
@@ -358,13 +357,11 @@ static int run_watch(struct rf_cli *cli)
         }
         rf_target_add(&target, "&table=", options.table);
     }
-    bool has_one_url = cli->n_urls + cli->n_spare_urls == 1;
-    rf_buf_printf(&target, "&wait=%us", has_one_url ? WAIT_S : SHORT_WAIT_S);
+    rf_buf_printf(&target, "&wait=%us", WAIT_S);
     int code = rf_transfer_init(&watch.transfer, cli, true);
     if (code == RF_EXIT_OK) {
         rf_transfer_set_interactive(&watch.transfer);
-        watch.transfer.client.policy.late_ms =
-            RF_TRANSFER_LATE_MS + (has_one_url ? WAIT_S * 1000 : 0);
+        watch.transfer.client.policy.late_ms = RF_TRANSFER_LATE_MS;
         watch.transfer.client.table = options.table == NULL ? "default" : options.table;
         code = follow(&watch, &target);
         rf_transfer_fini(&watch.transfer);

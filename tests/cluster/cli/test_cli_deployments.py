@@ -53,6 +53,21 @@ def test_a_hedge_goes_to_the_only_url(shared):
         assert CliDriver(shared, doors.urls[:1], deadline=BEFORE_TIMEOUT)("incr", key="hedged") == 1
 
 
+@pytest.mark.parametrize("command", ["watch", "changes"])
+def test_readers_at_one_url_leave_a_node_that_hangs(shared, command):
+    """They do so long before their timeout of 30 seconds."""
+    key, node, used = f"hung-{command}", shared.nodes[0], set()
+    assert node.put(key, "1").ok
+    with Doors(shared) as doors:
+        doors.follow(lambda request: used.add(request.connection) or request.forward())
+        with Printer([BIN / "ringfort", command, "--prefix", key, "-o", "json"], environment(shared, doors.urls[:1])) as reader:
+            until(lambda: has_value(reader, "1"), "the first value")
+            doors.follow(lambda request: doors.hold(request) if request.connection in used else request.forward())
+            for value in "23":  # a request that is under way may still bring the first of them
+                assert node.put(key, value).ok
+                until(lambda value=value: has_value(reader, value), "the next value", 25)
+
+
 def test_a_retry_uses_a_new_connection(shared):
     """That holds for a failed request, and for the failed operations of a batch."""
     def fail_operations(request):
