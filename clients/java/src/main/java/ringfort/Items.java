@@ -119,24 +119,7 @@ record Items(Cluster cluster, Scope scope) {
     }
 
     Iterator<Optional<Item>> watch(String key) {
-        return new Iterator<>() {
-            private String after;
-
-            @Override
-            public boolean hasNext() {
-                return true;
-            }
-
-            @Override
-            public Optional<Item> next() {
-                Response response;
-                do {
-                    response = awaitChange(key, after);
-                } while (response.isUnchanged());
-                Optional<Item> item = itemOf(response);
-                after = item.isPresent() ? response.header("ETag") : "none";
-                return item;
-            }
-        };
+        return new Watch<>(after -> awaitChange(key, after),
+                response -> new Watch.State<>(itemOf(response), response.isMissingItem() ? "none" : response.header("ETag")));
     }
 }

@@ -37,27 +37,15 @@ record Listing(Cluster cluster, Scope scope) {
     }
 
     Iterator<List<Item>> watch(ListOptions options) {
-        return new Iterator<>() {
-            private String after;
+        return new Watch<>(after -> awaitChange(options, after),
+                response -> new Watch.State<>(pageOf(response, options, options.limit != 0).items(), Json.text(response.json(), "version")));
+    }
 
-            @Override
-            public boolean hasNext() {
-                return true;
-            }
-
-            @Override
-            public List<Item> next() {
-                Response response;
-                do {
-                    Request request = request(options, options.limit);
-                    request.operation = "watch";
-                    request.watch(after);
-                    response = send(request, options);
-                } while (response.isUnchanged());
-                after = Json.text(response.json(), "version");
-                return pageOf(response, options, options.limit != 0).items();
-            }
-        };
+    private Response awaitChange(ListOptions options, String after) {
+        Request request = request(options, options.limit);
+        request.operation = "watch";
+        request.watch(after);
+        return send(request, options);
     }
 
     long deletePrefix(String prefix) {
