@@ -1,3 +1,4 @@
+import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -11,6 +12,10 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import javax.net.ssl.SSLContext;
@@ -74,6 +79,71 @@ public final class Checks {
         show(() -> store.put("after", "v"));
     }
 
+    /** Returns false if the condition does not hold within 30 seconds. That is less than the time for which an open client keeps idle threads. */
+    private static boolean until(BooleanSupplier condition) {
+        long began = System.nanoTime();
+        while (!condition.getAsBoolean()) {
+            if (System.nanoTime() - began > TimeUnit.SECONDS.toNanos(30)) {
+                return false;
+            }
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(10));
+        }
+        return true;
+    }
+
+    private static boolean haveThreadsEnded() {
+        return Thread.getAllStackTraces().keySet().stream().noneMatch(thread -> thread.getName().equals("ringfort"));
+    }
+
+    /** The test sends a line when the last response has stalled. */
+    private static void stalledBody(Client store) throws Exception {
+        System.out.println(store.get("prompt").orElseThrow().text());
+        System.out.println(store.get("paused").orElseThrow().text());
+        var blocked = new Thread(() -> show(() -> store.get("stalled")));
+        blocked.setDaemon(true);
+        blocked.start();
+        System.in.read();
+        blocked.interrupt();
+        until(() -> !blocked.isAlive());
+    }
+
+    /** The test throttles writes, and sends a line when one has arrived. */
+    private static void close(Client store) throws Exception {
+        store.async().get("none").join();
+        var throttled = store.async().put("throttled", "v");
+        System.in.read();
+        Thread.sleep(500); // time for the call to reach its backoff; it must also end if it has not
+        store.close();
+        System.out.println("call has ended: " + until(throttled::isCompletedExceptionally));
+        System.out.println("threads have ended: " + until(Checks::haveThreadsEnded));
+    }
+
+    @SuppressWarnings("unchecked")
+    private static <E extends Exception> byte[] throwUndeclared(Exception error) throws E {
+        throw (E) error;
+    }
+
+    private static void checkedException(Client store) {
+        show(() -> store.async().update("none", old -> throwUndeclared(new IOException())).orTimeout(30, TimeUnit.SECONDS).join());
+    }
+
+    /** The listing has one page, so only the cancellation can keep its second item from the consumer. */
+    private static void ignoredInterrupt(Client store) {
+        store.put("ignored/1", "v");
+        store.put("ignored/2", "v");
+        var seen = new AtomicInteger();
+        var listing = store.async().items(new ListOptions().prefix("ignored/").consistency(Consistency.STRONG), item -> {
+            if (seen.incrementAndGet() == 1) {
+                until(Thread::interrupted);
+            }
+        });
+        until(() -> seen.get() != 0);
+        listing.cancel(true);
+        store.close();
+        until(Checks::haveThreadsEnded);
+        System.out.println(seen);
+    }
+
     private static SSLContext trust() throws Exception {
         KeyStore trusted = KeyStore.getInstance("PKCS12");
         trusted.load(null, null);
@@ -104,6 +174,10 @@ public final class Checks {
                 case "binary-keys" -> binaryKeys(store);
                 case "bad-arguments" -> badArguments(store);
                 case "cancellation" -> cancellation(store);
+                case "stalled-body" -> stalledBody(store);
+                case "close" -> close(store);
+                case "checked-exception" -> checkedException(store);
+                case "ignored-interrupt" -> ignoredInterrupt(store);
                 case "ssl-context" -> Client.builder().sslContext(trust()).build().put("trusted", "v");
                 case "jdk-client" -> jdkClient();
                 default -> throw new IllegalArgumentException(arguments[0]);

@@ -4,11 +4,12 @@ import re
 import shutil
 import subprocess
 import threading
+import time
 
 import pytest
-from harness.cluster import ROOT
+from harness.cluster import ROOT, until
 from harness.drivers import java
-from harness.proxy import Proxy
+from harness.proxy import Handler, Proxy, problem
 from harness.transfer import environment
 
 pytestmark = [pytest.mark.needs("java"), pytest.mark.slow]
@@ -84,6 +85,55 @@ def test_cancelled_and_interrupted_calls_leave_the_pool(shared):
             released.set()
     assert lines == ["DeadlineExceededException NOT_APPLIED", "ok", "UnknownOutcomeException UNKNOWN", "true", "ok"]
     assert shared.nodes[0].value("queued", consistency="strong") is None
+
+
+def test_a_response_that_stalls_in_its_body(shared):
+    """The second response continues after a pause, during which another thread takes over the reading. The third never does, and an interrupt
+    still ends its call."""
+    body, stalled, released = b'{"key":"k","value":"dg==","version":"1"}', threading.Event(), threading.Event()
+
+    class Stalling(Handler):
+        def do_GET(self):
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body[:20]))
+            if "key=paused" in self.path:
+                time.sleep(0.5)
+            elif "key=stalled" in self.path:
+                stalled.set()
+                released.wait(300)
+            self.wfile.write(body[20:])
+    with Proxy(shared) as proxy:
+        proxy.RequestHandlerClass = Stalling
+        process = start(shared, "stalled-body", [proxy.url])
+        try:
+            assert stalled.wait(120)
+            print(file=process.stdin, flush=True)
+        finally:
+            lines = lines_of(process)
+            released.set()
+    assert lines == ["v", "v", "RingfortException NONE"]
+
+
+def test_close_ends_a_backoff_and_all_threads(shared):
+    """The call is waiting for a Retry-After that is longer than the test may take."""
+    with Proxy(shared) as proxy:
+        proxy.rule = lambda request: request.forward() if request.method == "GET" else problem(
+            429, "RF-RATE-LIMITED", {"Retry-After": "600"}, retryable=True, write_outcome="not_applied")
+        process = start(shared, "close", [proxy.url])
+        try:
+            until(lambda: any(request.method == "POST" for request in proxy.requests), "the write has arrived")
+            print(file=process.stdin, flush=True)
+        finally:
+            lines = lines_of(process)
+    assert lines == ["call has ended: true", "threads have ended: true"]
+
+
+def test_a_checked_exception_of_a_callback_completes_the_future(shared):
+    """Kotlin, Scala and Lombok throw checked exceptions from any function."""
+    assert lines_of(start(shared, "checked-exception")) == ["IOException"]
+
+
+def test_a_cancelled_stream_ends_although_its_consumer_ignores_the_interrupt(shared):
+    assert lines_of(start(shared, "ignored-interrupt")) == ["1"]
 
 
 def test_the_http_client_of_the_jdk_has_a_thousand_requests_open(shared):

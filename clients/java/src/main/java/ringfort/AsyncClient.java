@@ -1,6 +1,7 @@
 package ringfort;
 
 import java.time.Duration;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -11,6 +12,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /**
  * The calls of a {@link Client}, which describes them, as futures. No method blocks. Calls wait in a queue, so any number may be pending.
@@ -145,7 +147,7 @@ public final class AsyncClient {
 
     /** Passes the elements of {@link Client#items} to {@code each}, on a thread of its own. */
     public CompletableFuture<Void> items(ListOptions options, Consumer<? super Item> each) {
-        return onOwnThread(withoutResult(call -> call.items(options).forEach(each)));
+        return forEach(call -> call.items(options), each);
     }
 
     /** See {@link Client#deletePrefix}. */
@@ -155,17 +157,17 @@ public final class AsyncClient {
 
     /** Passes the elements of {@link Client#watch} to {@code each}, on a thread of its own, until the future is cancelled. */
     public CompletableFuture<Void> watch(String key, Consumer<? super Optional<Item>> each) {
-        return onOwnThread(withoutResult(call -> call.watch(key).forEach(each)));
+        return forEach(call -> call.watch(key), each);
     }
 
     /** The same for {@link Client#watchItems}. */
     public CompletableFuture<Void> watchItems(ListOptions options, Consumer<? super List<Item>> each) {
-        return onOwnThread(withoutResult(call -> call.watchItems(options).forEach(each)));
+        return forEach(call -> call.watchItems(options), each);
     }
 
     /** The same for {@link Client#changes}. */
     public CompletableFuture<Void> changes(ChangesOptions options, Consumer<? super Change> each) {
-        return onOwnThread(withoutResult(call -> call.changes(options).forEach(each)));
+        return forEach(call -> call.changes(options), each);
     }
 
     /** See {@link Client#lock(String)}. If the future is cancelled, no lock stays behind. */
@@ -196,15 +198,24 @@ public final class AsyncClient {
     }
 
     private <T> CompletableFuture<T> queue(Function<Client, T> action) {
-        return submit(action, cluster.workers);
+        return submit(action, cluster.workers, new CompletableFuture<>());
     }
 
     private <T> CompletableFuture<T> onOwnThread(Function<Client, T> action) {
-        return submit(action, cluster.executor);
+        return submit(action, cluster.executor, new CompletableFuture<>());
     }
 
-    private <T> CompletableFuture<T> submit(Function<Client, T> action, Executor executor) {
-        var future = new CompletableFuture<T>();
+    /** The future is checked after each element, because the consumer may have swallowed the interrupt of a cancellation. */
+    private <T> CompletableFuture<Void> forEach(Function<Client, Stream<T>> source, Consumer<? super T> each) {
+        var future = new CompletableFuture<Void>();
+        return submit(withoutResult(call -> {
+            for (Iterator<T> elements = source.apply(call).iterator(); !future.isDone() && elements.hasNext();) {
+                each.accept(elements.next());
+            }
+        }), cluster.executor, future);
+    }
+
+    private <T> CompletableFuture<T> submit(Function<Client, T> action, Executor executor, CompletableFuture<T> future) {
         Client call = client.begin();
         Runnable work = () -> perform(action, call, future);
         Tracer tracer = cluster.settings.tracer();
@@ -237,7 +248,7 @@ public final class AsyncClient {
                     unwanted.close();
                 }
             });
-        } catch (RuntimeException | Error e) {
+        } catch (Throwable e) { // a function in Kotlin or Scala may throw a checked exception
             cluster.executor.execute(() -> future.completeExceptionally(e));
         }
     }

@@ -61,12 +61,15 @@ final class Attempt {
 
     /**
      * Sends a small request on an open connection, and waits for at most {@code patience} before another thread takes over. Most requests end here,
-     * without the cost of two thread switches. A response that has begun may then take up to {@code limit}.
+     * without the cost of two thread switches. The wait must be short, because an interrupt does not end a read from a socket.
      */
-    void startHere(ClassicHttpRequest message, long patience, long limit, Executor executor) {
+    void startHere(ClassicHttpRequest message, long patience, Executor executor) {
         perform(() -> {
-            if (send(message) && connection.awaitResponse(patience)) {
-                response = connection.receive(limit);
+            if (!send(message)) {
+                return true;
+            }
+            response = connection.receive(patience);
+            if (response != null) {
                 return true;
             }
             executor.execute(() -> perform(() -> {

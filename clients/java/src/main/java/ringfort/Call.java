@@ -107,7 +107,7 @@ final class Call {
                     }
                     return best;
                 }
-                Attempt one = ended.poll(Math.min(Math.min(rest, request.scope.left()), open.isEmpty() ? rest : LOOK_LAST), TimeUnit.NANOSECONDS);
+                Attempt one = ended.poll(Math.min(Math.min(rest, request.scope.left()), LOOK_LAST), TimeUnit.NANOSECONDS);
                 if (one != null && remove(one) && take(one)) {
                     return one.response;
                 }
@@ -241,7 +241,7 @@ final class Call {
         var message = request.toHttp(node.origin, credential.token(), trace.begin(attempt));
         if (connection.isConnected() && request.wait == 0 && (request.body == null || request.body.length <= Attempt.SMALL_BODY)) {
             long limit = Math.max(0, Math.min(request.scope.timeout(), request.scope.left()));
-            attempt.startHere(message, Math.min(Math.min(delay, LOOK_LAST), limit), limit, cluster.executor);
+            attempt.startHere(message, Math.min(Math.min(delay, LOOK_LAST), limit), cluster.executor);
             return 0;
         }
         attempt.start(message, cluster.executor);

@@ -3,20 +3,22 @@ package ringfort;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import ringfort.ClientBuilder.Settings;
 
 /** The state that the clients of all tables share. Its threads are daemons, and end when they are idle. */
 final class Cluster {
+    private static final long IDLE_SECONDS = 60;
+
     final Settings settings;
     final Credentials credentials;
     /** For attempts, probes and long calls. */
-    final Executor executor = Executors.newCachedThreadPool(Cluster::newThread);
+    final ThreadPoolExecutor executor =
+            new ThreadPoolExecutor(0, Integer.MAX_VALUE, IDLE_SECONDS, TimeUnit.SECONDS, new SynchronousQueue<>(), Cluster::newThread);
     /** For the calls of {@link AsyncClient}, which wait in its queue instead of each having a thread. */
     final ThreadPoolExecutor workers;
     final Pace pace = new Pace();
@@ -31,7 +33,7 @@ final class Cluster {
         this.settings = settings;
         this.credentials = credentials;
         int size = settings.maxConnections();
-        workers = new ThreadPoolExecutor(size, size, 60, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), Cluster::newThread);
+        workers = new ThreadPoolExecutor(size, size, IDLE_SECONDS, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), Cluster::newThread);
         workers.allowCoreThreadTimeOut(true);
         places = new Semaphore(size, true);
         pool = new Pool(size, executor);
@@ -107,8 +109,11 @@ final class Cluster {
         return isClosed;
     }
 
+    /** The executors are not shut down, because pending and later calls need them to complete their futures. Their idle threads end at once. */
     void close() {
         isClosed = true;
         pool.close();
+        executor.setKeepAliveTime(1, TimeUnit.MILLISECONDS);
+        workers.setKeepAliveTime(1, TimeUnit.MILLISECONDS);
     }
 }

@@ -1,7 +1,10 @@
 package ringfort;
 
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.UncheckedIOException;
+import java.net.SocketTimeoutException;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
@@ -19,6 +22,7 @@ import org.apache.hc.core5.util.Timeout;
 final class Connection {
     /** After this much idle time, it is worth a millisecond to find out whether the node has died. */
     private static final long TRUSTED_IDLE = 200 * Moment.MILLISECOND;
+    private static final int BUFFER_SIZE = 8 << 10;
 
     final Node node;
     final SSLContext tls;
@@ -26,6 +30,9 @@ final class Connection {
     private final WatchedSocket socket = new WatchedSocket();
     private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(Http1Config.DEFAULT);
     private ClassicHttpRequest request;
+    /** What has arrived of the response. */
+    private ClassicHttpResponse head;
+    private ByteArrayOutputStream body;
     private boolean isReusable;
 
     Connection(Node node, SSLContext tls) {
@@ -53,32 +60,49 @@ final class Connection {
 
     void send(ClassicHttpRequest message) throws IOException, HttpException {
         request = message;
+        body = new ByteArrayOutputStream();
         isReusable = false;
         http.sendRequestHeader(message);
         http.sendRequestEntity(message);
         http.flush();
     }
 
-    /** Waits at most this long for the response to begin, and returns whether it has. */
-    boolean awaitResponse(long limit) throws IOException {
-        return http.isDataAvailable(timeout(limit));
-    }
-
-    /** Reads the response, and fails if the node is silent for this long. */
+    /** Reads the response. Returns null if it is not complete after about {@code limit}; another call then continues where this one has stopped. */
     Response receive(long limit) throws IOException, HttpException {
+        long end = Moment.now() + limit;
         http.setSocketTimeout(timeout(limit));
-        ClassicHttpResponse head;
-        do {
-            head = http.receiveResponseHeader();
-        } while (head.getCode() < 200);
-        byte[] body = {};
-        if (MessageSupport.canResponseHaveBody(request.getMethod(), head)) {
-            http.receiveResponseEntity(head);
-            body = head.getEntity() == null ? body : head.getEntity().getContent().readAllBytes();
+        try {
+            InputStream content = receiveHead();
+            byte[] buffer = new byte[BUFFER_SIZE];
+            for (int count = content.read(buffer); count >= 0; count = content.read(buffer)) {
+                body.write(buffer, 0, count);
+                if (Moment.now() >= end) {
+                    return null;
+                }
+            }
+        } catch (SocketTimeoutException e) {
+            if (limit == Moment.NEVER) { // the timeout is the operating system's
+                throw e;
+            }
+            return null;
         }
         isReusable = DefaultConnectionReuseStrategy.INSTANCE.keepAlive(request, head, HttpCoreContext.create());
+        var response = new Response(node, head, body.toByteArray());
         request = null;
-        return new Response(node, head, body);
+        head = null;
+        body = null;
+        return response;
+    }
+
+    /** Reads the head of the response unless that has been done, and returns the stream of its body. */
+    private InputStream receiveHead() throws IOException, HttpException {
+        while (head == null || head.getCode() < 200) {
+            head = http.receiveResponseHeader();
+            if (MessageSupport.canResponseHaveBody(request.getMethod(), head)) {
+                http.receiveResponseEntity(head);
+            }
+        }
+        return head.getEntity() == null ? InputStream.nullInputStream() : head.getEntity().getContent();
     }
 
     private static Timeout timeout(long limit) {
