@@ -43,6 +43,24 @@ def test_the_limit_holds_over_all_nodes(shared, name):
         assert len({(request.proxy.url, request.connection) for request in doors.seen("GET") if request.route == "item"}) == 3
 
 
+def test_connections_are_reused(shared, name):
+    """Sequential calls share one connection. The proxy then responds only to four requests at a time, which need three more."""
+    four = threading.Barrier(4)
+
+    def in_fours(request):
+        four.wait(60)
+        return request.forward()
+    with Proxy(shared) as proxy, Driver(name, shared, urls=[proxy.url], hedging=False, timeout=600) as store:
+        for number in range(5):
+            assert store("put", key=f"reused/{name}", value=str(number)) == store("get", key=f"reused/{name}")
+            assert store("incr", key=f"reused/{name}", by=1) == number + 1 and store("get", key="none") is None
+        assert proxy.n_opened == 1
+        proxy.rule = in_fours
+        for _ in range(5):
+            assert store("together", each="get", n=4, key="none") == [None] * 4
+        assert proxy.n_opened == 4
+
+
 def test_watches_take_no_place_in_the_pool(shared, name):
     with Proxy(shared) as proxy, Driver(name, shared, urls=[proxy.url], max_connections=2, timeout=600) as store:
         store("start_watches", n=6, prefix=f"watched/{name}/")
