@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs clang-tidy, ruff, shellcheck, ESLint, clippy, go vet and javac -Xlint on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on
+"""Runs clang-tidy, ruff, shellcheck, ESLint, clippy, go vet, javac -Xlint and PMD on all sources that tools/lint/exempt.txt does not list, and mypy or tsc on
 those of them that are no tests. Usage: lint_new.py [FILE...]; without files it takes all.
 RF_ANALYZER=off leaves out the static analyzer, which takes nine tenths of clang-tidy's time."""
 import functools
@@ -57,7 +57,7 @@ def plan(paths: list[str]) -> list[Run]:
             Run(["shellcheck", "--external-sources", "--format", "gcc"], written_in(".sh")),
             Run(["tools/lint_rust.sh"], written_in(".rs")),
             Run(["tools/lint_go.sh"], written_in(".go")),
-            Run(["tools/build_java.sh"], sorted({project_of(path) for path in written_in(".java")})),
+            Run(["tools/lint_java.sh"], sorted({project_of(path) for path in written_in(".java")})),
             Run(ESLINT, written_in(".js", ".mjs")),
             Run(TSC, written_in(".js", ".mjs", ".ts", tests=False)),
             *(Run(TIDY, [path]) for path in written_in(".c", ".h"))]
