@@ -294,7 +294,7 @@ if(RF_ASAN)
     add_library(replay_files OBJECT tests/fuzz/replay.c)
     target_link_libraries(replay_files PRIVATE rf_flags)
     # The parsers of `ringfort import`, without the rest of the command line.
-    set(import_parsers cells.c csv.c document.c import_item.c records.c sort_key.c typed.c ../items/plain.c)
+    set(import_parsers cells.c csv.c document.c import_item.c key_set.c records.c sort_key.c typed.c ../items/plain.c)
     list(TRANSFORM import_parsers PREPEND src/cli/import/)
     add_library(import_parsers STATIC EXCLUDE_FROM_ALL ${import_parsers})
     target_link_libraries(import_parsers PUBLIC rf_config rf_http rf_plugins_call PkgConfig::JANSSON)

@@ -35,6 +35,13 @@ def shared():
         yield one
 
 
+@pytest.fixture(scope="module")
+def solo():
+    """A cluster of one node, for all tests of a file that do not stop it."""
+    with Cluster(1) as one:
+        yield one
+
+
 @pytest.fixture
 def configured():
     """configured(settings, ...) makes a Cluster that ends with the test."""

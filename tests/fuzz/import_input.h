@@ -47,7 +47,7 @@ static inline void convert_input(const struct rf_form *form, struct rf_slice inp
                                  struct rf_buf *items)
 {
     struct rf_records      records = {.csv.form = form};
-    struct rf_document     document = {form, rf_slice_str("/"), .has_groups = true};
+    struct rf_document     document = {form, rf_slice_str("/"), .group_parts = 1};
     enum rf_records_result result = RF_RECORDS_NONE;
     struct rf_slice        record;
     require(form->columns == NULL || rf_csv_take_columns(&records.csv, records.why));

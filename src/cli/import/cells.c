@@ -167,9 +167,13 @@ static bool is_of_postgresql(struct rf_slice word, struct rf_scan rest, uint8_t 
     if (word.size == 0 || rf_scan_take(&rest, ':')) { /* null, or the name of a field */
         return false;
     }
-    if (rf_cell_is_number(word)) {
-        return word.data[0] == '+' ||
-               (word.size > 1 && word.data[0] == '0' && word.data[1] >= '0' && word.data[1] <= '9');
+    struct number number;
+    if (split_number(word,
+                     &number)) { /* forms that cqlsh never prints, and that JSON would not keep */
+        bool has_bare_point = number.whole.size == 0 || (number.fraction.size == 0 &&
+                                                         memchr(word.data, '.', word.size) != NULL);
+        return word.data[0] == '+' || (number.whole.size > 1 && number.whole.data[0] == '0') ||
+               (close == '}' && has_bare_point);
     }
     bool has_digit = false; /* UUIDs, blobs, times and durations have one */
     for (size_t i = 0; i < word.size; i++) {

@@ -136,8 +136,13 @@ static void warn_of_keys(const struct rf_import *import)
                       ? "; if the key has more parts, repeat --key-field for each"
                       : "");
     }
-    if (import->document.misorder[0] != 0 && !import->document.is_misordered) {
+    if (import->document.misorder[0] != 0 && !import->document.needs_other_key) {
         rf_notice("warning: %s", import->document.misorder);
+    }
+    if (import->document.unused_attribute[0] != 0 && !import->document.needs_other_key) {
+        rf_notice(
+            "warning: the primary key also has the attribute '%s', so items may have replaced each other; unless the key is unique without it, import again with a --key-field for it",
+            import->document.unused_attribute);
     }
     if (import->has_forgotten) {
         rf_notice("only the first %zu keys were checked for repeats", import->seen.n);
@@ -171,8 +176,9 @@ static void print_rest(const struct rf_import *import, int code)
         rf_notice("%llu items had expired, and were left out", (unsigned long long)import->expired);
     }
     if (import->outdated != 0) {
-        rf_notice("%llu changes were skipped, because their items have later ones",
-                  (unsigned long long)import->outdated);
+        rf_notice(
+            "%llu changes were skipped, because the input has a later change or a later full export",
+            (unsigned long long)import->outdated);
     }
     if (import->failed != 0) {
         rf_notice("%llu items were rejected", (unsigned long long)import->failed);
@@ -186,7 +192,7 @@ static void print_rest(const struct rf_import *import, int code)
         rf_notice("%llu items were deleted, since the listing lacks them",
                   (unsigned long long)import->copy.n_deleted);
     }
-    if (import->copy.is_refused || import->document.is_misordered || code == RF_EXIT_USAGE) {
+    if (import->copy.is_refused || import->document.needs_other_key || code == RF_EXIT_USAGE) {
         return;
     }
     rf_import_write_cursor(&import->cursor, cursor);

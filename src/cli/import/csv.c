@@ -43,7 +43,8 @@ static const struct {
     {"table", "table"},
 };
 
-enum type { TEXT, KEY_TEXT, NUMBER, LITERAL };
+/* A column of literals changes to one of the last two types when it first has {}, or a set such as {5}. */
+enum type { TEXT, KEY_TEXT, NUMBER, LITERAL, LITERAL_WITH_EMPTY, LITERAL_WITH_SETS };
 
 static bool is_escape(const struct rf_csv *csv, uint8_t c)
 {
@@ -345,11 +346,27 @@ static bool is_null(const struct rf_csv *csv, struct rf_slice raw, enum type typ
                : raw.size == 0 && type != KEY_TEXT && csv->form->from == RF_FROM_CASSANDRA;
 }
 
+/* {} becomes an empty object, but in a column of sets or PostgreSQL arrays it stands for an empty array. Returns true once a column has had both.
+ * @param start the offset of the converted cell in csv->object */
+static bool mixes_braces(struct rf_csv *csv, size_t column, struct rf_slice text, size_t start)
+{
+    uint8_t *type = &csv->types.data[column];
+    bool     is_empty = rf_slice_is(text, "{}");
+    if (csv->object.failed || text.data[0] != '{' ||
+        (!is_empty && csv->object.data[start] != '[')) {
+        return false;
+    }
+    uint8_t seen = is_empty ? LITERAL_WITH_EMPTY : LITERAL_WITH_SETS;
+    *type = *type == LITERAL ? seen : *type;
+    return *type != seen;
+}
+
 /* Adds csv->field to the object. A null or an empty number is omitted, because `incr` treats a
  * missing number as 0. Returns NULL, or a description of the problem. */
-static const char *put_cell(struct rf_csv *csv, const char *name, enum type type,
+static const char *put_cell(struct rf_csv *csv, const char *name, size_t column,
                             struct rf_slice raw)
 {
+    enum type       type = csv->types.data[column];
     struct rf_buf  *object = &csv->object;
     bool            is_text = type == TEXT || type == KEY_TEXT;
     bool            is_cql = csv->form->from == RF_FROM_CASSANDRA;
@@ -361,6 +378,7 @@ static const char *put_cell(struct rf_csv *csv, const char *name, enum type type
     rf_json_item(object, "");
     rf_json_string(object, rf_slice_str(name));
     rf_buf_append_str(object, ":");
+    size_t start = object->size;
     if (is_text || (is_cql && rf_cell_is_not_finite(text))) {
         rf_json_string(object, text);
     } else if (type == NUMBER ? !rf_cell_number(text, object)
@@ -374,6 +392,13 @@ static const char *put_cell(struct rf_csv *csv, const char *name, enum type type
                 ? "--literals takes JSON, True, False or a collection of CQL"
                 : "--literals takes JSON, True, False or a collection as cqlsh prints it. For other CQL, add --from cassandra. PostgreSQL's CSV has lost the types, so export with psql -At and row_to_json instead");
         return csv->fault;
+    } else if (mixes_braces(csv, column, text, start)) {
+        csv->has_empty_sets = is_cql;
+        snprintf(
+            csv->fault, sizeof(csv->fault),
+            "the column '%.60s' has both arrays in braces and {}, which becomes an object. Export from PostgreSQL with psql -At and row_to_json instead. For a file of cqlsh, add --from cassandra",
+            name);
+        return is_cql ? NULL : csv->fault;
     }
     return NULL;
 }
@@ -394,9 +419,8 @@ static const char *put_cells(struct rf_csv *csv, struct rf_slice row)
             continue;
         }
         struct rf_slice raw = rf_slice(row.data + start, at - 1 - start);
-        why = is_named || i == 0
-                  ? put_cell(csv, name, csv->types.data[i], csv->skips_blanks ? trim(raw) : raw)
-                  : NOT_NAMED;
+        why = is_named || i == 0 ? put_cell(csv, name, i, csv->skips_blanks ? trim(raw) : raw)
+                                 : NOT_NAMED;
         if (why != NULL) {
             return why;
         }

@@ -28,6 +28,7 @@ struct rf_csv {
     bool may_be_header;   /* --columns was given, but the next (first) row may still be a header */
     bool has_kept_escape; /* a field contains \", but backslash escapes are not enabled */
     bool has_rounded;     /* a number looks as if cqlsh has rounded it */
+    bool has_empty_sets;  /* a column of sets has {}, which became an empty object */
     const char       *expires_field; /* as the header spells it */
     char              fault[RF_CSV_WHY];
     bool              in_escape;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/hash.h"
 #include "cli/import/cells.h"
 #include "cli/import/typed.h"
 #include "cli/items/plain.h"
@@ -20,6 +21,10 @@ struct field {
     const char *name;
     int         index;
     bool        is_binary; /* its source database has it as bytes, and exports it as base64 */
+    struct rf_slice
+        typed; /* its value in MongoDB Extended JSON, or empty if the type does not matter */
+    /* A MongoDB field may be a document, whose members each become a part of the key. --pad applies only to the last one. */
+    bool is_member, has_more;
 };
 
 static bool has_only(struct rf_slice text, const char *bytes)
@@ -49,7 +54,7 @@ static void begin_part(struct rf_document *document)
 
 /* ---- The order of keys ---- */
 
-static void describe_misorder(struct rf_document *document, const char *field,
+static void describe_misorder(struct rf_document *document, struct field field,
                               enum rf_key_type type)
 {
     static const struct {
@@ -61,64 +66,98 @@ static void describe_misorder(struct rf_document *document, const char *field,
         [RF_KEY_TIMEUUID] = {"time-based UUIDs", "timeuuid"},
         [RF_KEY_BINARY] = {"binary values in base64", "binary"},
     };
-    char pad[80] = "";
+    char name[41], pad[58] = "", split[94] = "Add";
+    snprintf(name, sizeof(name), field.is_member ? "%s%.30s/MEMBER" : "%s%.40s",
+             field.is_member && field.name[0] != '/' ? "/" : "", field.name);
+    if (field.is_member) {
+        snprintf(split, sizeof(split), "Name each of its members with --key-field %s, and add",
+                 name);
+    }
     if (type == RF_KEY_INT64) {
-        snprintf(pad, sizeof(pad), "--pad %.40s=DIGITS or ", field);
+        snprintf(pad, sizeof(pad), "--pad %s=DIGITS or ", name);
     }
     snprintf(
         document->misorder, sizeof(document->misorder),
-        "the key field '%.40s' has %s, which sort wrongly as text. Add %s--key-type %.40s=%s to keep their order, or --key-type %.40s=text if the order does not matter",
-        field, remedies[type].values, pad, field, remedies[type].type, field);
+        "the key field '%.40s' has %s, which sort wrongly as text. %s %s--key-type %s=%s to keep their order, or --key-type %s=text if the order does not matter",
+        field.name, remedies[type].values, split, pad, name, remedies[type].type, name);
 }
 
-/* Checks that a part of the key sorts as it did in the source database. The first part is the partition key, which has no order. Returns false if the
- * import must stop. Without --from no order is known to be lost, and a table without key groups has none, so those cases are only warnings. UUIDs and
- * binaries stop in any table, because they are recognised at the first record, and key groups are the only reason to list a sort key. */
+/* Checks that a part of the key sorts as it did in the source database. The first part, or the parts that select the key group, are the partition key,
+ * which has no order. Returns false if the import must stop. Without --from no order is known to be lost, and a table without key groups has none, so
+ * those cases are only warnings. A field of UUIDs or binaries stops the import in any table, because it is recognised at the first record, and key groups
+ * are the only reason to list a sort key. */
 static bool check_order(struct rf_document *document, struct field field, struct rf_slice text,
                         bool is_string)
 {
     const struct rf_form *form = document->form;
     bool is_typed = form->from == RF_FROM_DYNAMODB || form->from == RF_FROM_MONGODB;
-    if (document->n_parts < 2 || document->n_parts > RF_KEY_PARTS_MAX ||
-        form->digits[field.index] != 0 || form->key_types[field.index] != RF_KEY_UNTYPED ||
-        (is_typed && is_string && !field.is_binary) ||
-        (form->from == RF_FROM_ANY && !document->has_groups)) {
+    bool has_groups = document->group_parts != 0;
+    bool is_padded = form->digits[field.index] != 0 && !field.has_more;
+    if (document->n_parts <= (has_groups ? document->group_parts : 1) ||
+        document->n_parts > RF_KEY_PARTS_MAX || is_padded ||
+        form->key_types[field.index] != RF_KEY_UNTYPED ||
+        (is_typed && is_string && !field.is_binary) || (form->from == RF_FROM_ANY && !has_groups)) {
         return true;
     }
-    enum rf_key_type needed = field.is_binary
-                                  ? RF_KEY_BINARY
-                                  : rf_sort_key_check(&document->shapes[document->n_parts - 1],
-                                                      text, field.index == form->key_fields.n - 1);
-    document->is_misordered =
+    bool             is_last = field.index == form->key_fields.n - 1 && !field.has_more;
+    enum rf_key_type needed =
+        field.is_binary
+            ? RF_KEY_BINARY
+            : rf_sort_key_check(&document->shapes[document->n_parts - 1], text, is_last);
+    document->needs_other_key =
         needed != RF_KEY_UNTYPED && form->from != RF_FROM_ANY &&
-        (document->has_groups || needed == RF_KEY_TIMEUUID || needed == RF_KEY_BINARY);
-    if (document->is_misordered || (needed != RF_KEY_UNTYPED && document->misorder[0] == 0)) {
-        describe_misorder(document, field.name, needed);
+        (has_groups || needed == RF_KEY_TIMEUUID || (needed == RF_KEY_BINARY && !field.is_member));
+    if (document->needs_other_key || (needed != RF_KEY_UNTYPED && document->misorder[0] == 0)) {
+        describe_misorder(document, field, needed);
     }
-    return !document->is_misordered;
+    return !document->needs_other_key;
 }
 
 /* ---- The key. These functions return NULL on success, or a description of what is wrong with the key field. ---- */
+
+static const char *add_part(struct rf_document *document, struct field field,
+                            struct rf_slice value);
+
+/* Appends each member of a MongoDB document, such as a compound _id, as a part of the key.
+ * NOLINTNEXTLINE(misc-no-recursion): the reader limits the nesting. */
+static const char *add_members(struct rf_document *document, struct field field,
+                               struct rf_slice value)
+{
+    /* The conversion to plain JSON keeps the members and their order, so the two readers stay in step. */
+    struct rf_json        json = rf_reader_of(value), typed = rf_reader_of(field.typed);
+    struct rf_json_quoted name = {0}, typed_name = {0};
+    struct field          member = {.name = field.name, .index = field.index, .is_member = true};
+    const char           *fault = NULL;
+    bool                  has_next = rf_json_read_object(&json) && rf_json_read_object(&typed) &&
+                                     rf_json_next_member(&json, &name);
+    while (fault == NULL && has_next && rf_json_next_member(&typed, &typed_name)) {
+        if (rf_json_equals(name, "$date") &&
+            document->form->key_types[field.index] != RF_KEY_TEXT) {
+            return "has a date outside the years 0 to 9999, which would not sort; if the order does not matter, give it the --key-type text";
+        }
+        value = rf_reader_value(&json);
+        member.typed = rf_reader_value(&typed);
+        has_next = rf_json_next_member(&json, &name);
+        member.has_more = field.has_more || has_next;
+        fault = add_part(document, member, value);
+    }
+    return fault;
+}
 
 /* Appends a field's value to the key. With --from, any value that was a key in the source database is accepted. Otherwise a number with a fraction is
  * rejected, because it suggests the wrong field.
  * NOLINTNEXTLINE(misc-no-recursion): the reader limits the nesting. */
 static const char *add_part(struct rf_document *document, struct field field, struct rf_slice value)
 {
-    struct rf_json        json = rf_reader_of(value);
-    struct rf_json_quoted name = {0};
-    enum rf_json_type     type = rf_json_peek(&json);
-    enum rf_origin        from = document->form->from;
-    enum rf_key_type      key_type = document->form->key_types[field.index];
+    struct rf_json    json = rf_reader_of(value);
+    enum rf_json_type type = rf_json_peek(&json);
+    enum rf_origin    from = document->form->from;
+    enum rf_key_type  key_type = document->form->key_types[field.index];
     if (type == RF_JSON_OBJECT && from == RF_FROM_MONGODB) {
-        const char *fault = NULL;
-        for (rf_json_read_object(&json); fault == NULL && rf_json_next_member(&json, &name);) {
-            fault =
-                rf_json_equals(name, "$date") && key_type != RF_KEY_TEXT
-                    ? "has a date outside the years 0 to 9999, which would not sort; if the order does not matter, give it the --key-type text"
-                    : add_part(document, field, rf_reader_value(&json));
-        }
-        return fault;
+        return add_members(document, field, value);
+    }
+    if (field.typed.size != 0) { /* a UUID is not binary here, because it has become hexadecimal */
+        field.is_binary = rf_slice_eq(value, rf_plain_find(field.typed, "/$binary/base64", NULL));
     }
     begin_part(document);
     if (type == RF_JSON_STRING) {
@@ -178,18 +217,6 @@ static bool needs_type(struct rf_slice value, struct field field)
                                  : value.data[0] == '{' || value.data[0] == '[');
 }
 
-/* Converts a key field of a MongoDB document to plain JSON, and notes whether it is binary. A UUID is not, because it becomes hexadecimal. */
-static struct rf_slice convert_mongodb(struct rf_document *document, struct field *field,
-                                       struct rf_slice value)
-{
-    rf_buf_clear(&document->field);
-    rf_typed_mongodb_key(value, &document->field);
-    struct rf_slice plain = rf_buf_slice(&document->field);
-    field->is_binary = field->index != 0 && plain.size != 0 &&
-                       rf_slice_eq(plain, rf_plain_find(value, "/$binary/base64", NULL));
-    return plain;
-}
-
 /* @param typed the object before its conversion to plain JSON */
 static const char *add_field(struct rf_document *document, struct rf_slice object,
                              struct rf_slice typed, struct field one)
@@ -199,7 +226,10 @@ static const char *add_field(struct rf_document *document, struct rf_slice objec
     bool            is_twice = false;
     struct rf_slice value = find_field(object, field, &is_twice);
     if (from == RF_FROM_MONGODB && needs_type(value, one)) {
-        value = convert_mongodb(document, &one, find_field(typed, field, NULL));
+        one.typed = find_field(typed, field, NULL);
+        rf_buf_clear(&document->field);
+        rf_typed_mongodb_key(one.typed, &document->field);
+        value = rf_buf_slice(&document->field);
     } else if (from == RF_FROM_DYNAMODB && !document->has_taken) {
         /* A key attribute has the same type in all items, so the first item suffices. */
         one.is_binary = rf_plain_member(find_field(typed, field, NULL), "B", NULL).size != 0;
@@ -239,7 +269,62 @@ static bool make_key(struct rf_document *document, struct rf_slice object, struc
     return true;
 }
 
+static bool is_key_field(const struct rf_form *form, struct rf_json_quoted name)
+{
+    for (int i = 0; i < form->key_fields.n; i++) {
+        const char *field = form->key_fields.items[i];
+        if (rf_json_equals(name, field) || (field[0] == '/' && rf_json_equals(name, field + 1))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A key may repeat among the changes of incremental exports, so a repeat alone does not show that the key lacks a part. But each change lists the
+ * attributes of its primary key. Returns false if an earlier change has the same key and belongs to another item. */
+static bool check_primary_key(struct rf_document *document, struct rf_slice keys,
+                              char ret_why[RF_IMPORT_WHY])
+{
+    struct rf_json        json = rf_reader_of(keys);
+    struct rf_json_quoted name = {0};
+    uint64_t              unused = 0;
+    for (bool is_object = rf_json_read_object(&json);
+         is_object && rf_json_next_member(&json, &name);) {
+        if (!is_key_field(document->form, name)) {
+            unused += rf_hash64(rf_reader_value(&json),
+                                rf_hash64(rf_slice(name.raw.data, name.raw.size), 0));
+            snprintf(document->unused_attribute, sizeof(document->unused_attribute), "%.*s",
+                     (int)name.raw.size, (const char *)name.raw.data);
+        }
+    }
+    if (unused == 0) {
+        return true;
+    }
+    uint64_t key = rf_hash64(rf_buf_slice(&document->key), 0),
+             earlier = rf_key_set_get(&document->origins, key);
+    if (earlier == 0 && document->origins.n < RF_KEYS_COMPARED) {
+        (void)rf_key_set_put(&document->origins, key,
+                             unused); /* without memory, the final warning remains */
+    }
+    document->needs_other_key = earlier != 0 && earlier != unused;
+    snprintf(
+        ret_why, RF_IMPORT_WHY,
+        "two items would get the same key, because it lacks a part of their primary key. Add --key-field %s",
+        document->unused_attribute);
+    return !document->needs_other_key;
+}
+
 /* ---- The expiry time ---- */
+
+/* MongoDB and DynamoDB name a nested field as a.b, which is no JSON Pointer. Returns true if the object has the field in that sense. */
+static bool is_dotted_path(struct rf_slice object, const char *field, char ret_pointer[128])
+{
+    snprintf(ret_pointer, 128, "/%s", field);
+    for (char *dot = ret_pointer; (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '/';
+    }
+    return strchr(field, '.') != NULL && rf_plain_find(object, ret_pointer, NULL).size != 0;
+}
 
 /* Parses the value of --expires-field. Returns NULL, or a description of what is wrong with it.
  * @param ret_ms stays unchanged if the item does not expire */
@@ -276,9 +361,15 @@ static const char *take_expiry(struct rf_slice value, bool is_dynamodb, double *
 static bool put_expiry(struct rf_document *document, struct rf_slice object, const char *field,
                        char ret_why[RF_IMPORT_WHY])
 {
-    double      ms = 0;
-    const char *fault =
-        take_expiry(find_field(object, field, NULL), document->form->from == RF_FROM_DYNAMODB, &ms);
+    double          ms = 0;
+    char            pointer[128];
+    struct rf_slice value = find_field(object, field, NULL);
+    if (value.size == 0 && is_dotted_path(object, field, pointer)) {
+        snprintf(ret_why, RF_IMPORT_WHY,
+                 "its expiry time is nested; name it with --expires-field %s", pointer);
+        return false;
+    }
+    const char *fault = take_expiry(value, document->form->from == RF_FROM_DYNAMODB, &ms);
     if (fault != NULL) {
         snprintf(ret_why, RF_IMPORT_WHY, "the member '%.60s' of --expires-field %s", field, fault);
         return false;
@@ -313,7 +404,7 @@ bool rf_document_take(struct rf_document *document, struct rf_slice object,
     struct rf_buf            *record = &document->record, *plain = &document->plain;
     struct rf_json            json = rf_reader_of(object);
     struct rf_dynamodb_record source = {.attributes = object};
-    document->is_misordered = false;
+    document->needs_other_key = false;
     if (rf_json_peek(&json) != RF_JSON_OBJECT || !rf_json_end(&json)) {
         snprintf(ret_why, RF_IMPORT_WHY, "it is not a JSON object: %s at its byte %llu",
                  json.error != NULL ? json.error : "expected an object",
@@ -329,6 +420,9 @@ bool rf_document_take(struct rf_document *document, struct rf_slice object,
     }
     object = plain->size != 0 ? rf_buf_slice(plain) : object;
     if (!plain->failed && !make_key(document, object, source.attributes, fields, ret_why)) {
+        return false;
+    }
+    if (source.keys.size != 0 && !check_primary_key(document, source.keys, ret_why)) {
         return false;
     }
     rf_buf_set(record, rf_slice_str("{"));
@@ -356,4 +450,5 @@ void rf_document_fini(struct rf_document *document)
     rf_buf_fini(&document->key);
     rf_buf_fini(&document->field);
     rf_buf_fini(&document->part);
+    rf_key_set_fini(&document->origins);
 }

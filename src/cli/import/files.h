@@ -11,7 +11,8 @@ struct rf_import_files {
     struct rf_buf paths;  /* each is terminated by a NUL */
     struct rf_buf counts; /* an int64_t for each file: its items according to a manifest */
     size_t        n;
-    bool has_unlisted; /* some file is not from a manifest, so its place in time is unknown */
+    int64_t       full_ms; /* the time of the earliest full export among the files; 0: unknown */
+    bool has_unlisted;     /* some file is not from a manifest, so its place in time is unknown */
 };
 
 /* Appends a copy of the path. If memory runs out, one of the buffers is marked as failed.

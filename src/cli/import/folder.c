@@ -19,6 +19,7 @@ struct search {
     struct rf_buf shared;
     /* The files without a manifest, from the arguments before the first export and after it. */
     struct rf_buf before, after;
+    int64_t       full_ms; /* as in struct rf_import_files */
     bool          has_warned;
 };
 
@@ -86,6 +87,13 @@ static bool is_same_directory(const char *a, const char *b)
            first.st_ino == second.st_ino;
 }
 
+static void note_time(struct search *search, const struct rf_dynamodb_export *export)
+{
+    if (!export->is_incremental && (search->full_ms == 0 || export->to_ms < search->full_ms)) {
+        search->full_ms = export->to_ms;
+    }
+}
+
 static bool add_export(struct search *search, const char *dir, bool only_incremental)
 {
     struct rf_dynamodb_export export;
@@ -95,6 +103,7 @@ static bool add_export(struct search *search, const char *dir, bool only_increme
     if (only_incremental && !export.is_incremental) {
         return true;
     }
+    note_time(search, &export);
     search->n_found++;
     for (size_t i = 0; i < search->n_exports; i++) {
         if (is_same_directory(exports_of(search)[i].dir.text, dir)) {
@@ -201,6 +210,7 @@ static bool add_file(struct search *search, const char *word)
     if (!rf_dynamodb_read_summary(dir.text, &export)) {
         return false;
     }
+    note_time(search, &export);
     warn_of_unlisted(search, word);
     return true;
 }
@@ -263,6 +273,7 @@ bool rf_folder_expand(char *const *words, int n_words, bool is_dynamodb,
     for (; good && search.word < n_words; search.word++) {
         good = add_word(&search, words[search.word], is_dynamodb);
     }
+    files->full_ms = search.full_ms;
     add_unlisted(&search.before, files);
     good = good && add_exports(&search, files);
     add_unlisted(&search.after, files);

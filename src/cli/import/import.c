@@ -9,7 +9,6 @@
 
 #define BATCH_BYTES (1024u * 1024) /* one more operation may follow */
 #define OPEN_MS 1000u              /* a batch waits so long for more input */
-#define KEYS_COMPARED 12000000u    /* they take 128 MiB */
 #define NAME_EXPORTS                                                                               \
     "Name the directories of the exports instead of their files, so that they are applied in time order"
 
@@ -40,7 +39,7 @@ static int refuse_record(struct rf_import *import, const char *why)
 }
 
 /* Stops an import that cannot be resumed, because other options will give its items other keys. The open batch is not sent. Returns the exit code. */
-static int refuse_order(struct rf_import *import, const char *why)
+static int refuse_key(struct rf_import *import, const char *why)
 {
     char place[RF_IMPORT_PLACE_SIZE];
     rf_import_name_place(import, import->records.number, import->records.line, place);
@@ -104,14 +103,14 @@ static bool note_key(struct rf_import *import, const struct rf_import_item *item
     if (rf_key_set_has(&import->seen, hash)) {
         return true;
     }
-    import->has_forgotten = import->has_forgotten || import->seen.n == KEYS_COMPARED ||
+    import->has_forgotten = import->has_forgotten || import->seen.n == RF_KEYS_COMPARED ||
                             !rf_key_set_add(&import->seen, hash);
     return false;
 }
 
 /* Without manifests, the files of incremental exports come in any order, so the latest change of each key must win. Returns NULL, or
  * why the record cannot be placed in time.
- * @param is_outdated is set if a later change has already been imported */
+ * @param is_outdated is set if a later change has already been imported, or if the full export is more recent */
 static const char *note_change(struct rf_import *import, bool *is_outdated)
 {
     uint64_t written_us = import->document.written_us;
@@ -124,8 +123,8 @@ static const char *note_change(struct rf_import *import, bool *is_outdated)
                    ? NULL
                    : "it is from a full export, and would replace a change from an incremental one. " NAME_EXPORTS;
     }
-    *is_outdated = written_us < latest_us;
-    return *is_outdated || (import->changed.n < KEYS_COMPARED &&
+    *is_outdated = written_us < latest_us || (int64_t)(written_us / 1000) < import->files.full_ms;
+    return *is_outdated || (import->changed.n < RF_KEYS_COMPARED &&
                             rf_key_set_put(&import->changed, hash, written_us))
                ? NULL
                : "there are too many changes to put them in order without manifests. " NAME_EXPORTS;
@@ -180,7 +179,7 @@ static int take_record(struct rf_import *import, struct rf_slice record)
     char                  why[RF_IMPORT_WHY], table[64];
     bool                  is_there = false, is_outdated = false;
     if (!parse_record(import, record, &item, why)) {
-        return (import->document.is_misordered ? refuse_order : refuse_record)(import, why);
+        return (import->document.needs_other_key ? refuse_key : refuse_record)(import, why);
     }
     if (item.kind >= RF_IMPORT_BEGIN) {
         return take_mark(import, &item);
@@ -290,6 +289,11 @@ static void warn_of_rows(struct rf_import *import)
             "warning: %s has numbers that cqlsh seems to have rounded; for exact ones, export WITH FLOATPRECISION=9 AND DOUBLEPRECISION=17, or with 20 for both if there are numbers below 0.01 or doubles in collections",
             import->input.name);
     }
+    if (records->csv.has_empty_sets) {
+        rf_notice(
+            "warning: %s has empty sets, which cqlsh prints as it does empty maps, so they were stored as {} and not as []",
+            import->input.name);
+    }
     if (records->lacks_line_end && import->options->form.from == RF_FROM_CASSANDRA) {
         rf_notice(
             "warning: %s may be truncated, because cqlsh ends each row with a line break and its last row has none",
@@ -351,7 +355,7 @@ int rf_import_run(struct rf_import *import)
         code = rf_import_target_require(&import->target, &import->transfer, import->copy.table);
         import->document.delimiter =
             rf_slice(import->target.delimiter, import->target.delimiter_size);
-        import->document.has_groups = import->target.has_groups;
+        import->document.group_parts = import->target.group_parts;
     }
     for (size_t i = 0; code == RF_EXIT_OK && i < import->files.n; i++, path += strlen(path) + 1) {
         code = take_file(import, path, rf_import_files_count(&import->files, i));

@@ -4,6 +4,9 @@
 
 #include "base/slice.h"
 
+#define RF_KEYS_COMPARED                                                                           \
+    12000000u /* the most keys that an import remembers to compare records; they take 128 MiB */
+
 /* A zero-initialised struct is the empty set. */
 struct rf_key_set {
     uint64_t *places; /* hash table slots; 0 marks a free one */

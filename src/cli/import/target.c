@@ -13,7 +13,8 @@ int rf_import_target_learn(struct rf_import_target *target, struct rf_transfer *
         return code;
     }
     json_t *ring = rf_cli_parse(&transfer->client.result);
-    json_t *delimiter = json_object_get(json_object_get(ring, "key_groups"), "delimiter");
+    json_t *groups = json_object_get(ring, "key_groups");
+    json_t *delimiter = json_object_get(groups, "delimiter");
     bool    is_crdt = rf_cli_is(ring, "conflict_plugin", "conflict-crdt");
     *target = (struct rf_import_target){
         .is_known = transfer->client.result.status == 200,
@@ -21,7 +22,7 @@ int rf_import_target_learn(struct rf_import_target *target, struct rf_transfer *
         .has_counters = rf_cli_is_true(ring, "has_counters"),
         .combines = is_crdt || rf_cli_is(ring, "conflict_plugin", "conflict-siblings") ||
                     rf_cli_is(ring, "conflict_plugin", "conflict-json-merge"),
-        .has_groups = json_is_object(json_object_get(ring, "key_groups")),
+        .group_parts = (size_t)rf_cli_integer(groups, "parts"),
         .delimiter = "/",
         .delimiter_size = 1};
     snprintf(target->table, sizeof(target->table), "%s", table);

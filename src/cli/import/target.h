@@ -6,12 +6,13 @@
 
 /* The properties of the target table. It starts zero-initialised. */
 struct rf_import_target {
-    char   table[64];
-    bool   is_known; /* false if the node refused to describe the table */
-    bool   is_crdt;
-    bool   has_counters;
-    bool   combines;      /* a shipped conflict plugin merges each write with the existing value */
-    bool   has_groups;    /* the table has key groups, within which keys are sorted */
+    char table[64];
+    bool is_known; /* false if the node refused to describe the table */
+    bool is_crdt;
+    bool has_counters;
+    bool combines; /* a shipped conflict plugin merges each write with the existing value */
+    /* The number of key parts that select a key group, within which keys are sorted. 0: the table has no key groups. */
+    size_t group_parts;
     char   source[128];   /* the table's identity, as a change feed reports it */
     char   delimiter[32]; /* the delimiter of the table's key groups, or "/" */
     size_t delimiter_size;

@@ -115,6 +115,7 @@ bool rf_typed_dynamodb(struct rf_slice record, struct rf_buf *to,
 {
     struct rf_json_quoted name = {0};
     struct rf_slice       item = only_member(rf_reader_of(record), &name);
+    struct rf_slice       keys = {0};
     uint64_t              written_us = 0;
     bool                  is_deleted = false;
     if (item.size == 0 || !rf_json_equals(name, "Item")) {
@@ -123,13 +124,17 @@ bool rf_typed_dynamodb(struct rf_slice record, struct rf_buf *to,
             snprintf(ret_why, RF_IMPORT_WHY, "WriteTimestampMicros must be a positive integer");
             return false;
         }
-        item = written.size != 0 ? rf_plain_member(record, "NewImage", NULL) : record;
-        is_deleted = item.size == 0;
-        item = is_deleted ? rf_plain_member(record, "Keys", NULL) : item;
+        item = record;
+        if (written.size != 0) {
+            struct rf_slice image = rf_plain_member(record, "NewImage", NULL);
+            keys = rf_plain_member(record, "Keys", NULL);
+            is_deleted = image.size == 0;
+            item = is_deleted ? keys : image;
+        }
     }
     struct rf_json json = rf_reader_of(item);
     if (put_members(&json, put_attribute, to)) {
-        *ret_record = (struct rf_dynamodb_record){item, written_us, is_deleted};
+        *ret_record = (struct rf_dynamodb_record){item, keys, written_us, is_deleted};
         return true;
     }
     size_t shown = json.at < 60 ? json.at : 60;

@@ -6,8 +6,10 @@
 
 struct rf_dynamodb_record {
     struct rf_slice attributes; /* the item with its types, within the record */
-    uint64_t        written_us; /* the time of a change in an incremental export; otherwise 0 */
-    bool            is_deleted; /* the change is a delete, and the item has only its keys */
+    struct rf_slice
+             keys;       /* the primary key of a change in an incremental export; otherwise empty */
+    uint64_t written_us; /* the time of a change in an incremental export; otherwise 0 */
+    bool     is_deleted; /* the change is a delete, and the item has only its keys */
 };
 
 /* Converts a line of a DynamoDB export to S3, or a bare map of attributes, and appends the item. Returns false if the record is neither. */

@@ -15,7 +15,7 @@ import time
 
 import pytest
 from harness import manual
-from harness.cluster import BIN, Cluster
+from harness.cluster import BIN
 from harness.tables import make_table
 from harness.transfer import environment, exported, run
 
@@ -29,20 +29,14 @@ FULL, SECOND, THIRD = "01798761600000-0a0a0a0a", "01798848000000-1b1b1b1b", "017
 LATEST = {"ann/1": "sent", "ann/2": "new"}
 
 
-@pytest.fixture(scope="module")
-def site():
-    with Cluster(1) as cluster:
-        yield cluster
-
-
 @pytest.fixture
-def load(site):
+def load(solo):
     """Imports into a new table. Returns its items, in the order of the listing, and the messages."""
-    def call(options, *files, text="", code=0, groups=True):
+    def call(options, *files, text="", code=0, groups=True, parts=1):
         call.table = f"t{next(NUMBERS)}"
-        make_table(site, call.table, *['key_groups: {delimiter: "/"}'] * groups)
-        said = run(site, "import", "--table", call.table, *options.split(), *files, stdin=text, code=code).stderr
-        return {key: json.loads(value) for key, value in exported(site, call.table).items()}, said
+        make_table(solo, call.table, *[f'key_groups: {{delimiter: "/", parts: {parts}}}'] * groups)
+        said = run(solo, "import", "--table", call.table, *options.split(), *files, stdin=text, code=code).stderr
+        return {key: json.loads(value) for key, value in exported(solo, call.table).items()}, said
     return call
 
 
@@ -80,6 +74,21 @@ def test_changes_without_manifests_are_applied_in_time_order(load, root):
     assert states(items) == LATEST and "2 changes were skipped" in said and "without a manifest" in said and "replaced" not in said
     assert states(load(ORDERS, text="".join(gzip.decompress(path.read_bytes()).decode() for path in full + changes))[0]) == LATEST
     assert "would replace a change" in load(ORDERS, *changes, *full, code=1)[1]
+
+
+@pytest.mark.parametrize("patterns", [["*/*"], [FULL, "data/*"], ["data/*", FULL], ["0*/data/*", "data/*"]], ids=str)
+def test_changes_before_the_full_export_are_skipped(load, root, patterns):
+    change_summary(root / FULL, exportTime="2027-01-03T00:00:00.000Z")
+    items, said = load(ORDERS, *(path for pattern in patterns for path in sorted(root.glob(pattern))))
+    assert states(items) == {"ann/1": "new", "ann/2": "new"} and "4 changes were skipped" in said
+
+
+def test_an_incomplete_key_in_an_incremental_export(load, root):
+    items, said = load("--from dynamodb --key-field customer", root / SECOND, code=1)
+    assert not items and "Add --key-field order" in said and "--cursor" not in said
+    items, said = load("--from dynamodb --key-field order", root)
+    assert states(items) == {"1": "sent", "2": "new"} and "warning: the primary key also has the attribute 'customer'" in said
+    assert "warning" not in load("--from dynamodb --key-field /order --key-field /customer", root)[1]
 
 
 def test_an_interrupted_download(load, root):
@@ -141,9 +150,9 @@ def test_an_incremental_export_may_be_empty(load, root):
     assert not items and "warning" not in said
 
 
-def test_expiry(site, load):
+def test_expiry(solo, load):
     def expiries():
-        return {item["key"]: item.get("expires_at") for item in map(json.loads, run(site, "export", "--table", load.table).stdout.splitlines())}
+        return {item["key"]: item.get("expires_at") for item in map(json.loads, run(solo, "export", "--table", load.table).stdout.splitlines())}
 
     items, said = load("--from dynamodb --key-field id --expires-field ttl", INPUTS / "dynamodb-with-expiry.json")
     assert list(items) == ["expires-in-2030"] * (time.time() < 1900000000) and "had expired" in said
@@ -165,7 +174,20 @@ def test_expiry(site, load):
     assert "none will expire" in load("--key-field id --expires-field typo", text='{"id":1}')[1]
 
 
-def test_timeuuids_sort_by_time(site, load):
+def test_a_nested_expiry_needs_a_pointer(load):
+    text = '{"_id":1}\n{"_id":2,"meta":{"until":{"$date":"2020-01-01T00:00:00Z"}}}\n'
+    assert "--expires-field /meta/until" in load("--from mongodb --expires-field meta.until", text=text, code=1)[1]
+    assert list(load("--from mongodb --expires-field /meta/until", text=text)[0]) == ["1"]
+
+
+def test_a_composite_partition_key_has_no_order(load):
+    options = "--from cassandra --columns p,q,k --key-field p --key-field q --key-field k"
+    items, said = load(options, text="a,9,1\na,10,2\na,498a8000-0576-11f2-8001-0123456789ab,3\n", parts=2)
+    assert len(items) == 3 and "sort" not in said
+    assert "--pad k=" in load(options, text="a,1,9\na,1,10\n", parts=2, code=1)[1]
+
+
+def test_timeuuids_sort_by_time(solo, load):
     options, rows = "--from cassandra --key-field room --key-field id", INPUTS / "cassandra-timeuuid.csv"
     items, said = load(options, "--columns", "[room, id, n]", rows, code=1)
     assert not items and "--key-type id=timeuuid" in said and "--cursor" not in said
@@ -217,6 +239,20 @@ def test_typed_sort_keys(load, source, row, binary):
     assert "sort" not in load(options, text=row % (string % 9) + row % (string % 10))[1], "strings sorted as text in the source too"
 
 
+def test_a_compound_id_of_mongodb(load):
+    text = "".join(json.dumps({"_id": {"user": "a", "day": day, "n": 1}}) + "\n" for day in (9, 10))
+    for options in ("--from mongodb", "--from mongodb --pad _id=3"):
+        said = load(options, text=text, code=1)[1]
+        assert "--key-field /_id/MEMBER" in said and "--pad /_id/MEMBER=" in said and said.count("if the order does not matter") == 1
+    members = "--from mongodb --key-field /_id/user --key-field /_id/day"
+    assert list(load(f"{members} --key-field /_id/n --pad /_id/day=2", text=text)[0]) == ["a/09/1", "a/10/1"]
+    assert list(load("--from mongodb --pad _id=2", text=text.replace(', "n": 1', ""))[0]) == ["a/09", "a/10"], "--pad applies to the last member"
+    text = "".join(json.dumps({"_id": {"user": "a", "day": {"$binary": {"base64": one, "subType": "00"}}}}) + "\n" for one in ("AA==", "0A=="))
+    assert "--key-type /_id/MEMBER=binary" in load("--from mongodb", text=text, code=1)[1]
+    assert "sort wrongly" in load("--from mongodb", text=text, groups=False)[1]
+    assert list(load(f"{members} --key-type /_id/day=binary", text=text)[0]) == ["a/00", "a/d0"]
+
+
 def test_dates_of_mongodb_in_keys(load):
     items, _ = load("--from mongodb --key-field room --key-field at", INPUTS / "mongodb-dates.json")
     assert list(items) == [f"r/2027-01-01T09:00:00.{ms}Z" for ms in ("000", "200", "270", "279")]
@@ -254,22 +290,31 @@ def test_losses_by_cqlsh_are_reported(load):
 def test_arrays_of_postgresql(load):
     items, said = load("--key-field id --literals zips", INPUTS / "postgresql-arrays.csv", code=1)
     assert not items and "row_to_json" in said
-    for cell in ("{a,NULL}", "{NULL}", "{01067}", "{10115,20095}", "{t}", "{{1,2},{3,4}}", "(1,t)", "{+353}"):
+    for cell in ("{a,NULL}", "{NULL}", "{01067}", "{10115,20095}", "{t}", "{{1,2},{3,4}}", "(1,t)", "{+353}", "{-01}", "{1.}", "{.5}"):
         assert "row_to_json" in load("--key-field id --literals v", text=f'id,v\n1,"{cell}"\n', code=1)[1]
     items, _ = load("--key-field id --literals v", text="""id,v\n1,"{1, 2}"\n2,"{'a','b'}"\n3,"{zip: 0.5, id: 0xff, ok: True}"\n""")
     assert {key: item["v"] for key, item in items.items()} == {"1": [1, 2], "2": ["a", "b"], "3": {"zip": 0.5, "id": "0xff", "ok": True}}
 
 
+def test_empty_braces_among_sets(load):
+    """{} is an empty JSON object, but also an empty array of PostgreSQL or an empty frozen set of Cassandra."""
+    for text in ("id,v\n1,{}\n2,{5}\n", "id,v\n2,{5}\n1,{}\n"):
+        assert "row_to_json" in load("--key-field id --literals v", text=text, code=1)[1]
+        assert "empty sets" in load("--from cassandra --key-field id --literals v", text=text)[1]
+    items, said = load("--key-field id --literals v,w", text="id,v,w\n1,{},{5}\n2,[5],{6}\n3,{1: 2},\n")
+    assert [items[key]["v"] for key in "123"] == [{}, [5], {"1": 2}] and "warning" not in said
+
+
 @pytest.mark.needs("jq")
-def test_the_recipes_of_the_manual(site, root, tmp_path):
+def test_the_recipes_of_the_manual(solo, root, tmp_path):
     """psql and etcdctl are replaced by what PostgreSQL 15 and etcd 3.4 printed for these commands. cqlsh's own formatter wrote the CSV file."""
     for tool, output in (("psql", "postgresql-rows.json"), ("etcdctl", "etcd-get.json")):
         (tmp_path / tool).write_text(f'#!/bin/sh\ncat "$INPUTS/{output}"\n')
         (tmp_path / tool).chmod(0o755)
     shutil.copy(INPUTS / "cassandra-messages.csv", tmp_path / "messages.csv")
     manual.follow(manual.read("import-sources.md"), tmp_path,
-                  {**environment(site), "INPUTS": str(INPUTS), "PATH": f"{tmp_path}:{BIN}:{os.environ['PATH']}"})
+                  {**environment(solo), "INPUTS": str(INPUTS), "PATH": f"{tmp_path}:{BIN}:{os.environ['PATH']}"})
     items = {item.get("key") or base64.b64decode(item["key_b64"]): base64.b64decode(item["value"])
-             for item in map(json.loads, run(site, "export").stdout.splitlines())}
+             for item in map(json.loads, run(solo, "export").stdout.splitlines())}
     assert [items[key] for key in "123"] == (INPUTS / "postgresql-rows.json").read_bytes().splitlines()
     assert items["/empty"] == b"" and items[b"bin\xff"] == b"\0\xff\n" and "/lock" not in items

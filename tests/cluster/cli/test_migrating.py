@@ -8,7 +8,7 @@ import re
 
 import pytest
 from harness import manual
-from harness.cluster import BIN, Cluster
+from harness.cluster import BIN
 from harness.tables import make_table
 from harness.transfer import environment, exported, run
 
@@ -18,21 +18,15 @@ DYNAMODB = "--from dynamodb --key-field pk"
 CQLSH = "--from cassandra --columns id,v --key-field id"
 
 
-@pytest.fixture(scope="module")
-def site():
-    with Cluster(1) as cluster:
-        yield cluster
-
-
 @pytest.fixture
-def load(site):
+def load(solo):
     """Imports into the test's own table, and returns its items and the messages."""
     table = f"t{next(NUMBERS)}"
-    make_table(site, table, 'key_groups: {delimiter: "#"}')
+    make_table(solo, table, 'key_groups: {delimiter: "#"}')
 
     def call(options, *files, text="", code=0):
-        said = run(site, "import", "--table", table, *options.split(), *files, stdin=text, code=code).stderr
-        return exported(site, table), said
+        said = run(solo, "import", "--table", table, *options.split(), *files, stdin=text, code=code).stderr
+        return exported(solo, table), said
     return call
 
 
@@ -52,12 +46,12 @@ def dynamo(*keys):
     return "".join(json.dumps({"Item": {"pk": {"S": key}}}) + "\n" for key in keys)
 
 
-def test_the_commands_of_the_manual(site, tmp_path):
+def test_the_commands_of_the_manual(solo, tmp_path):
     write_export(tmp_path / "export/AWSDynamoDB/01-a", '{"Item":{"customer":{"S":"ann"},"order":{"N":"17"}}}\n')
     (tmp_path / "products.json").write_text('{"_id":"mug"}\n')
     (tmp_path / "orders.csv").write_text("bob,2,10.50,{'new'}\r\n")
-    manual.follow(manual.read("migrating.md"), tmp_path, {**environment(site), "PATH": f"{BIN}:{os.environ['PATH']}"})
-    assert exported(site, "default") == {"ann/00000017": '{"customer":"ann","order":17}', "mug": '{"_id":"mug"}',
+    manual.follow(manual.read("migrating.md"), tmp_path, {**environment(solo), "PATH": f"{BIN}:{os.environ['PATH']}"})
+    assert exported(solo, "default") == {"ann/00000017": '{"customer":"ann","order":17}', "mug": '{"_id":"mug"}',
                                          "bob/2": '{"customer":"bob","id":2,"total":10.50,"tags":["new"]}'}
 
 
