@@ -101,7 +101,8 @@ no node is reachable, they fail immediately, unless `--tries` is given. `--deadl
   the message.
 * `watch` and `changes` fail over from an unresponsive node after about three and eight seconds respectively.
 * A single URL may be a TCP load balancer, or a DNS name with several addresses. Retries and hedged requests use a new connection, and prefer another address.
-  If two attempts are already waiting for a response, a third starts a second later, and replaces the older one.
+  If two attempts are already waiting for a response, a third starts a second later, and replaces the older one. Give `put` and `del` the option `--tries 5`
+  there, so that they get an idempotency key and can be hedged.
 * A running command reads its token file, client certificate and CA file again when they change, and after a 401. A write whose outcome is unknown is not
   retried with a new credential, because its idempotency key holds only for the old one.
 * With a [`local` table](regions.md), all these commands stay in the region of the first URL, provided that this URL has the address that `ringfort status`
