@@ -102,7 +102,7 @@ static void require_means(struct answer answer, const json_t *expected)
 static void check_plugin(struct rf_conflict_in in, json_t *root)
 {
     struct answer stored = call_conflict(change, in);
-    require(stored.rc == (json_is_object(root) ? RF_OK : RF_BAD_VALUE));
+    require(stored.rc == (json_is_object(root) ? (int)RF_OK : (int)RF_BAD_VALUE));
     if (stored.rc == RF_OK) {
         const char *name = NULL;
         json_t     *value = NULL;
