@@ -194,7 +194,7 @@ def test_a_failed_compaction_stops(own):
     for i in range(40):
         assert node.put(f"k{i}", "v", table="other").status_code == 201
         until(lambda: node.request("POST", "/admin/v1/flush").ok, "the pause after the failure is over")
-    assert get(node, "tables/default/stats")["file_rows"] > 200
+    assert get(node, "tables/default/stats")["file_rows"] > 250  # of the three versions of each key
 
 
 # ---- Events ---------------------------------------------------------------------------------
