@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 
-#define RF_IMPORT_WHY 400u
+#define RF_IMPORT_WHY 512u
 #define RF_IMPORT_VALUES_MAX 1000u /* most siblings of one item, which must fit into one batch */
 
 /* One value of an item. The slices include their quotes, and have size 0 if the member is absent or null. They
