@@ -52,8 +52,9 @@ enum rf_kind {
     RF_KIND_COMPACTION = 1,
     RF_KIND_CONFLICT = 2,
     RF_KIND_PLACEMENT = 3,
-    RF_KIND_HOOK = 4,   /* not a policy: ringfort/io_plugin.h */
-    RF_KIND_STORAGE = 5 /* not a policy: ringfort/storage_plugin.h */
+    RF_KIND_HOOK = 4,    /* not a policy: ringfort/io_plugin.h */
+    RF_KIND_STORAGE = 5, /* not a policy: ringfort/storage_plugin.h */
+    RF_KIND_INDEX = 6    /* a policy: ringfort/index_plugin.h */
 };
 
 /* What functions return. */

@@ -8,6 +8,7 @@ static const struct {
 } features[] = {
     {RF_FEATURE_RESTORED_FROM, "`restored_from`"},
     {RF_FEATURE_TOKEN_ROTATION, "token rotation"},
+    {RF_FEATURE_INDEXES, "`indexes`"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

@@ -13,12 +13,15 @@
 #define RF_FEATURE_RESTORED_FROM 16384u
 /* Access tokens in the map may have `created` and a previous secret. Release 0.4.0 would ignore such a token altogether. */
 #define RF_FEATURE_TOKEN_ROTATION 32768u
+/* Definitions of tables may have `indexes`, and nodes answer RF_MSG_QUERY. */
+#define RF_FEATURE_INDEXES 65536u
 
 /* Encodes a release as one number, which is greater for later releases. */
 #define RF_RELEASE(major, minor, patch) ((uint32_t)((major) << 16 | (minor) << 8 | (patch)))
 
 /* All features of this release. */
-#define RF_FEATURES (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM | RF_FEATURE_TOKEN_ROTATION)
+#define RF_FEATURES                                                                                \
+    (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM | RF_FEATURE_TOKEN_ROTATION | RF_FEATURE_INDEXES)
 
 /* The advice that is included whenever a peer is rejected for lacking the base features. */
 #define RF_UPGRADE_PATHS                                                                           \

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "plugins/call/guard.h"
+#include "plugins/call/index_set.h"
 #include "ring/map_unfilled.h"
 #include "ring/sides.h"
 
@@ -83,6 +84,7 @@ void rf_view_drop(struct rf_view *view)
         rf_plugin_use_drop(view->tables[t].side[0].placement);
         rf_plugin_use_drop(view->tables[t].side[1].placement);
         rf_plugin_use_drop(view->tables[t].conflict);
+        rf_index_set_drop(view->tables[t].indexes);
         rf_blob_drop(view->tables[t].unfilled);
     }
     rf_mem_free(view->tables);
@@ -424,6 +426,7 @@ static struct rf_result fill_tables(struct rf_view *view, const struct rf_table 
         rf_plugin_use_take(view->tables[t].side[0].placement);
         rf_plugin_use_take(view->tables[t].side[1].placement);
         rf_plugin_use_take(tables[t].conflict);
+        rf_index_set_take(tables[t].indexes);
         rf_blob_take(tables[t].unfilled);
         view->n_tables = t + 1;
         insert_id(view, t);

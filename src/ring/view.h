@@ -10,6 +10,7 @@
 
 struct rf_rate;
 struct rf_blob;
+struct rf_index_set;
 
 /* Owners of a table: a row of `n` members for each position of the ring, region by region. */
 struct rf_placed {
@@ -53,6 +54,7 @@ struct rf_table {
     uint64_t max_ttl_ms;         /* 0: none */
     uint64_t tombstone_grace_ms; /* 0: tombstones stay; else a retry must come within half of it */
     struct rf_plugin_use *conflict; /* for the host */
+    struct rf_index_set  *indexes;  /* NULL: none. A view has one reference */
     struct rf_rate       *rate;     /* for the host: the limit of its requests; NULL: none */
     bool misplaced; /* the placement plugin failed or broke a rule: it is not asked again */
     /* The table itself changes (core/control/topology/README.md). Otherwise rf_view_build gives side 1 the definition of side 0. */

@@ -11,6 +11,7 @@
 #include "store_api/store_op.h"
 #include "storage/engine/status.h"
 #include "storage/file/home.h"
+#include "storage/index/status.h"
 #include "storage/job/steps.h"
 #include "storage/part/policy.h"
 
@@ -255,6 +256,12 @@ const struct rf_marks *rf_db_stored_ranges(struct rf_db *db, uint64_t table);
 /* Adds the parts of this store to `sum`, which begins as zeros. */
 void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
                                 struct rf_engine_status *sum);
+
+/* ---- Secondary indexes -------------------------------------------------------------------- */
+
+/* Adds the state of an index in this store to `sum`, which begins as zeros. Thread: owner. Blocks: no. */
+void rf_store_add_index_status(const struct rf_store *store, uint64_t table, uint64_t signature,
+                               struct rf_index_status *sum);
 
 /* ---- Requests ----------------------------------------------------------------------------- */
 

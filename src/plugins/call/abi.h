@@ -6,6 +6,7 @@
 #include "base/rc.h"
 
 #define RF_OK RF_OK_OF_PLUGINS
+#include "ringfort/index_plugin.h"
 #include "ringfort/io_plugin.h"
 #include "ringfort/storage_plugin.h"
 #undef RF_OK

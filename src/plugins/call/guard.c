@@ -83,6 +83,7 @@ static const struct {
     [RF_OP_CHANGE] = {"change", 20}, [RF_OP_SHOW] = {"show", 20},
     [RF_OP_PICK] = {"pick", 20},     [RF_OP_PLACE] = {"place", 1000},
     [RF_OP_UPDATE] = {"update", 20}, [RF_OP_STORAGE] = {"storage", 0},
+    [RF_OP_TERMS] = {"terms", 20},   [RF_OP_QUERY] = {"query", 20},
 };
 
 /* What a thread needs for calls into plugins. Made by its first call, freed when it ends. */

@@ -21,6 +21,8 @@ enum rf_operation {
     RF_OP_PLACE,
     RF_OP_STORAGE, /* any function of a storage engine, which the guard never calls */
     RF_OP_UPDATE,
+    RF_OP_TERMS,
+    RF_OP_QUERY,
     RF_OPERATIONS
 };
 
