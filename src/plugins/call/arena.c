@@ -25,6 +25,7 @@ struct header {
 
 struct rf_arena_books {
     uint64_t        used;    /* bytes handed out; while 0, `released` is not initialized */
+    uint64_t        peak;    /* the highest `used` before rf_thread_arena_empty */
     uint64_t        gave_up; /* not a bool, because a plugin may write any bit pattern here */
     struct header  *released[N_SIZES];
     struct rf_error reason;
@@ -85,6 +86,13 @@ RF_GUARDED static void fail_call(const char *text, uint64_t size)
     rf_switch_back();
 }
 
+RF_GUARDED void rf_thread_arena_empty(void)
+{
+    struct rf_arena_books *books = mine->books;
+    books->peak = books->used > books->peak ? books->used : books->peak;
+    books->used = 0;
+}
+
 const struct rf_call_arena rf_plugin_arena = {.size = sizeof(rf_plugin_arena),
                                               .alloc = alloc_block,
                                               .release = release_block,
@@ -97,13 +105,14 @@ void rf_thread_arena_begin(const struct rf_thread_arena *arena)
 {
     mine = arena;
     arena->books->used = 0;
+    arena->books->peak = 0;
     arena->books->gave_up = 0;
 }
 
 const char *rf_thread_arena_end(const struct rf_thread_arena *arena)
 {
     struct rf_arena_books *books = arena->books;
-    if (books->used > KEPT) {
+    if (books->used > KEPT || books->peak > KEPT) {
         (void)madvise(arena->memory + KEPT, RF_ARENA_MAX - KEPT, MADV_DONTNEED);
     }
     if (books->gave_up == 0) {

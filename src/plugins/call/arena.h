@@ -20,6 +20,8 @@ extern const struct rf_call_arena rf_plugin_arena;
 
 /* Call before each plugin call. Empties the arena, and makes it this thread's current one. */
 void rf_thread_arena_begin(const struct rf_thread_arena *arena);
+/* During a call: frees all blocks, between two items of a batch. */
+void rf_thread_arena_empty(void);
 /* Call after each plugin call, however it ended. Returns the message that the plugin passed to the arena's `fail`, valid until the next
  * call, or NULL if it did not call that. */
 const char *rf_thread_arena_end(const struct rf_thread_arena *arena);

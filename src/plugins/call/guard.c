@@ -22,6 +22,7 @@
 #include "plugins/call/blame.h"
 #include "plugins/call/crash_site.h"
 #include "plugins/call/helpers.h"
+#include "plugins/call/index_batch.h"
 #include "plugins/call/messages.h"
 #include "plugins/call/quarantine.h"
 #include "plugins/call/saved_calls.h"
@@ -154,6 +155,10 @@ const void *rf_guard_function(const void *ops, enum rf_operation operation)
         return (const void *)(uintptr_t)((const struct rf_compaction_ops *)ops)->pick;
     case RF_OP_PLACE:
         return (const void *)(uintptr_t)((const struct rf_placement_ops *)ops)->place;
+    case RF_OP_TERMS:
+        return (const void *)(uintptr_t)rf_index_batch_terms; /* which calls the plugin */
+    case RF_OP_QUERY:
+        return (const void *)(uintptr_t)rf_index_batch_query;
     case RF_OP_STORAGE:
     case RF_OPERATIONS:
     default:
@@ -167,10 +172,11 @@ uint32_t rf_guard_budget_ms(const struct rf_plugin_use *use, enum rf_operation o
     return use->is_shipped ? SHIPPED_BUDGET_MS : operations[operation].budget_ms;
 }
 
-/* `place` runs on the control thread. */
-static bool delays_requests(enum rf_operation operation)
+/* `place` runs on the control thread, and the batches of background jobs in the thread pool. */
+static bool delays_requests(enum rf_operation operation, const void *in)
 {
-    return operation != RF_OP_PLACE;
+    const struct rf_index_batch *batch = rf_index_batch_of(operation, in);
+    return operation != RF_OP_PLACE && (batch == NULL || batch->in_background == 0);
 }
 
 /* ---- Signals ------------------------------------------------------------------------------ */
@@ -523,7 +529,7 @@ bool rf_guard_is_off(const struct rf_plugin_use *use)
 static void blame_for_time(struct rf_plugin_use *use, enum rf_operation operation, const void *in,
                            const char *why)
 {
-    if (delays_requests(operation) && rf_quarantine_is_open()) {
+    if (delays_requests(operation, in) && rf_quarantine_is_open()) {
         atomic_store_explicit(&use->rests_until_ms, now_ms() + REST_MS, memory_order_relaxed);
     }
     rf_guard_blame_call(use, operation, in, why);
@@ -578,7 +584,9 @@ struct rf_call_end rf_guard_run(const struct rf_plugin_use *use, enum rf_operati
     thread->call++;
     thread->is_traced = false;
     thread->looks = 0;
-    thread->budget_ms = rf_guard_budget_ms(use, operation);
+    uint32_t budget_ms = rf_guard_budget_ms(use, operation);
+    thread->budget_ms =
+        budget_ms + rf_index_batch_extra_ms(rf_index_batch_of(operation, in), budget_ms);
     if (!thread->ticks) {
         set_timer(thread, RF_SLOW_MS);
     }
@@ -622,11 +630,17 @@ enum rf_call rf_guard_call(struct rf_plugin_use *use, enum rf_operation operatio
         use->helpers == NULL
             ? rf_guard_run(use, operation, function, in, out)
             : rf_helpers_run(use, operation, in, out, thread->block_size, thread->reason);
+    const struct rf_index_batch *batch = rf_index_batch_of(operation, in);
     if (end.how == RF_CALL_OK) {
-        if (end.looks != 0 && delays_requests(operation) && !use->is_shipped) {
-            charge(use, operation, in, end.looks);
+        /* The time for a large value is not slowness, or any client could get the plugin disabled. */
+        uint32_t excused =
+            rf_index_batch_extra_ms(batch, operations[operation].budget_ms) / RF_SLOW_MS;
+        if (end.looks > excused && delays_requests(operation, in) && !use->is_shipped) {
+            charge(use, operation, in, end.looks - excused);
         }
         *ret_rc = end.rc;
+    } else if (end.how != RF_CALL_OFF && batch != NULL && batch->n_items > 1) {
+        return end.how; /* index.c repeats the items one by one, and those failures count */
     } else if (end.how == RF_CALL_TIMEOUT) {
         blame_for_time(use, operation, in, thread->reason);
     } else if (end.how == RF_CALL_TRAPPED) {

@@ -6,12 +6,14 @@
 
 #include "base/assert.h"
 #include "plugins/call/arena.h"
+#include "plugins/call/index_batch.h"
 #include "plugins/call/messages.h"
 
 #define ALIGNMENT 16u
 
 _Static_assert(sizeof(struct rf_conflict_in) == 104 && sizeof(struct rf_conflict_out) == 296 &&
-                   sizeof(struct rf_compaction_in) == 64 && sizeof(struct rf_placement_in) == 80,
+                   sizeof(struct rf_compaction_in) == 64 && sizeof(struct rf_placement_in) == 80 &&
+                   sizeof(struct rf_index_batch) == 72,
                "pack each new pointer of the ABI, and change RF_HELPER_PROTOCOL");
 
 /* ---- Packing ------------------------------------------------------------------------------ */
@@ -125,6 +127,24 @@ static void pack_placement(struct packer *packer, struct rf_helper_request *head
     }
 }
 
+static void pack_index(struct packer *packer, struct rf_helper_request *head,
+                       const struct rf_index_batch *in)
+{
+    const struct rf_term_range *range = &in->first_in;
+    put_structs(packer, head, in, sizeof(*in), 0);
+    /* The helper has its own struct rf_plugin_use, which contains the options. */
+    point(packer, IN_AT(use), RF_BASE_OPTIONS, 0 - offsetof(struct rf_plugin_use, options));
+    (void)follow(packer, IN_AT(first_in.low.data), range->low.data, range->low.size);
+    (void)follow(packer, IN_AT(first_in.high.data), range->high.data, range->high.size);
+    uint64_t at = follow(packer, IN_AT(items), in->items, in->n_items * sizeof(*in->items));
+    for (uint32_t i = 0; i < in->n_items; i++, at += sizeof(*in->items)) {
+        struct rf_slice key = in->items[i].key, value = in->items[i].value;
+        (void)follow(packer, at + offsetof(struct rf_index_item, key.data), key.data, key.size);
+        (void)follow(packer, at + offsetof(struct rf_index_item, value.data), value.data,
+                     value.size);
+    }
+}
+
 bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *use,
                             enum rf_operation operation, const void *in, struct rf_slice answer)
 {
@@ -142,6 +162,8 @@ bool rf_helper_request_pack(struct rf_buf *request, const struct rf_plugin_use *
         pack_compaction(&packer, &head, in, out);
     } else if (operation == RF_OP_PLACE) {
         pack_placement(&packer, &head, in, out);
+    } else if (operation == RF_OP_TERMS || operation == RF_OP_QUERY) {
+        pack_index(&packer, &head, in);
     } else if (operation != RF_OP_CHECK) {
         pack_conflict(&packer, &head, in, out);
     }
@@ -167,7 +189,9 @@ bool rf_helper_request_is_valid(const struct rf_helper_request *request, size_t 
     uint64_t operation = request->operation;
     size_t   in_size = operation == RF_OP_PICK    ? sizeof(struct rf_compaction_in)
                        : operation == RF_OP_PLACE ? sizeof(struct rf_placement_in)
-                                                  : sizeof(struct rf_conflict_in);
+                       : operation == RF_OP_TERMS || operation == RF_OP_QUERY
+                           ? sizeof(struct rf_index_batch)
+                           : sizeof(struct rf_conflict_in);
     if (request->size != size || operation >= RF_OPERATIONS || operation == RF_OP_STORAGE ||
         request->options_size > RF_OPTIONS_SIZE ||
         !fits(request->options_at, request->options_size, size) ||

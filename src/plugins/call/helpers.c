@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "plugins/call/helper_wire.h"
+#include "plugins/call/index_batch.h"
 #include "plugins/call/messages.h"
 #include "plugins/call/spawn.h"
 #include "plugins/call/tracer.h"
@@ -285,6 +286,7 @@ struct rf_call_end rf_helpers_run(const struct rf_plugin_use *use, enum rf_opera
     struct rf_helper_reply reply;
     uint32_t               budget_ms = rf_guard_budget_ms(use, operation);
     struct helper         *helper = take_idle(use->helpers);
+    budget_ms += rf_index_batch_extra_ms(rf_index_batch_of(operation, in), budget_ms);
     if (helper == NULL && (helper = start(use->helpers->file, ret_reason)) == NULL) {
         return (struct rf_call_end){.how = RF_CALL_OFF};
     }

@@ -34,8 +34,20 @@ struct rf_registry {
     const struct rf_addresses *trusted; /* NULL: no plugin gets helper processes */
 };
 
-static const char *const kind_names[] = {"?",         "compaction", "conflict",
-                                         "placement", "hook",       "storage"};
+static const char *const kind_names[] = {"?",    "compaction", "conflict", "placement",
+                                         "hook", "storage",    "index"};
+
+const char *rf_kind_name(enum rf_kind kind)
+{
+    rf_assert(kind <= RF_KIND_INDEX);
+    return kind_names[kind];
+}
+
+/* Hooks and storage engines are not policies: they may import anything, and run without the guard. */
+static bool is_policy(const struct rf_plugin *plugin)
+{
+    return plugin->notes.note.kind != RF_KIND_HOOK && plugin->notes.note.kind != RF_KIND_STORAGE;
+}
 
 static struct rf_result refuse(char why[512], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -104,7 +116,8 @@ static struct rf_result read_all(int fd, const char *path, struct rf_buf *bytes,
 /* The names of shipped plugins begin with their kind, which is easily left out. */
 static struct rf_result refuse_missing(const char *path, int error, char why[512])
 {
-    static const char *const kinds[] = {"storage", "conflict", "compaction", "placement", "hook"};
+    static const char *const kinds[] = {"storage",   "conflict", "compaction",
+                                        "placement", "hook",     "index"};
     const char              *slash = strrchr(path, '/');
     char                     other[RF_PATH_MAX + 128];
     for (size_t i = 0; error == ENOENT && slash != NULL && i < sizeof(kinds) / sizeof(kinds[0]);
@@ -201,6 +214,7 @@ static size_t ops_size_of(uint16_t kind)
     return kind == RF_KIND_COMPACTION ? sizeof(struct rf_compaction_ops)
            : kind == RF_KIND_CONFLICT ? sizeof(struct rf_conflict_ops)
            : kind == RF_KIND_HOOK     ? sizeof(struct rf_hook_ops)
+           : kind == RF_KIND_INDEX    ? sizeof(struct rf_index_ops)
            : kind == RF_KIND_STORAGE  ? sizeof(struct rf_storage_ops)
                                       : sizeof(struct rf_placement_ops);
 }
@@ -269,6 +283,14 @@ static struct rf_result take_ops(void *handle, struct rf_plugin *plugin, char wh
     if (arena != NULL && kind != RF_KIND_HOOK) {
         *arena = &rf_plugin_arena;
     }
+    if (kind == RF_KIND_INDEX) {
+        const struct rf_index_ops *index = &plugin->ops.index;
+        return index->terms != NULL && index->query != NULL
+                   ? rf_result(RF_OK)
+                   : refuse(why,
+                            "its operation `%s` is missing; an index plugin has terms and query",
+                            index->terms == NULL ? "terms" : "query");
+    }
     bool complete = kind == RF_KIND_CONFLICT    ? plugin->ops.conflict.merge != NULL
                     : kind == RF_KIND_HOOK      ? plugin->ops.hook.changes != NULL
                     : kind == RF_KIND_PLACEMENT ? plugin->ops.placement.place != NULL
@@ -291,7 +313,7 @@ static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind 
         return refuse(why, "%s calls itself '%s'; a plugin's file is named after it", plugin->path,
                       note->name);
     }
-    if (note->kind < RF_KIND_COMPACTION || note->kind > RF_KIND_STORAGE) {
+    if (note->kind < RF_KIND_COMPACTION || note->kind > RF_KIND_INDEX) {
         return refuse(why, "'%s' is of a kind that this server does not know", name);
     }
     if (note->kind == RF_KIND_HOOK && note->io_version != RF_IO_VERSION) {
@@ -301,8 +323,9 @@ static struct rf_result check_note(const struct rf_plugin *plugin, enum rf_kind 
                       name, note->io_version, RF_IO_VERSION);
     }
     if (kind != 0 && note->kind != kind) {
-        return refuse(why, "'%s' is a %s plugin, a %s plugin is needed here", name,
-                      kind_names[note->kind], kind_names[kind]);
+        return refuse(why, "'%s' is %s %s plugin, %s %s plugin is needed here", name,
+                      note->kind == RF_KIND_INDEX ? "an" : "a", kind_names[note->kind],
+                      kind == RF_KIND_INDEX ? "an" : "a", kind_names[kind]);
     }
     return rf_result(RF_OK);
 }
@@ -316,8 +339,7 @@ static struct rf_result inspect_bytes(struct rf_plugin *plugin, enum rf_kind kin
         return refuse(why, "%s: %s", plugin->path, reason);
     }
     RF_TRY(check_note(plugin, kind, name == NULL ? plugin->notes.note.name : name, why));
-    bool policy = plugin->notes.note.kind < RF_KIND_HOOK; /* hooks and engines may use anything */
-    if (policy && !rf_ok(rf_plugin_imports_check(bytes, reason))) {
+    if (is_policy(plugin) && !rf_ok(rf_plugin_imports_check(bytes, reason))) {
         return refuse(why, "%s: %s", plugin->path, reason);
     }
     plugin->notes.capabilities = rf_plugin_capabilities(bytes);
@@ -421,11 +443,6 @@ struct rf_plugin_version rf_plugin_version_of(const struct rf_plugin *plugin)
     memcpy(version.name, plugin->notes.note.name, sizeof(version.name));
     memcpy(version.version, plugin->notes.note.version, sizeof(version.version));
     return version;
-}
-
-static bool is_policy(const struct rf_plugin *plugin)
-{
-    return plugin->notes.note.kind < RF_KIND_HOOK;
 }
 
 static enum rf_containment containment_of(const struct rf_plugin *plugin)

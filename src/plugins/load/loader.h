@@ -20,6 +20,7 @@ struct rf_plugin {
         struct rf_compaction_ops compaction;
         struct rf_conflict_ops   conflict;
         struct rf_placement_ops  placement;
+        struct rf_index_ops      index;
         struct rf_storage_ops    storage;
         struct rf_hook_ops       hook; /* only in a process of its own: src/hooks */
     } ops; /* copy of the plugin's table; functions that an older plugin does not have are NULL */
@@ -48,6 +49,9 @@ struct rf_plugin_state {
 };
 
 struct rf_registry;
+
+/* "compaction", "index" and so on. Thread: any. */
+const char *rf_kind_name(enum rf_kind kind);
 
 /* @param dir directory of the files NAME.so; borrowed. Returns NULL without memory. */
 struct rf_registry *rf_registry_new(const char *dir);

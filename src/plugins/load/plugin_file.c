@@ -23,14 +23,12 @@ static bool split_path(const char *path, struct rf_plugin_file *file)
 struct rf_result rf_plugin_file_read(const char *path, struct rf_plugin_file *ret_file,
                                      char ret_why[512])
 {
-    static const char *const kinds[] = {"?",         "compaction", "conflict",
-                                        "placement", "hook",       "storage"};
     if (!split_path(path, ret_file)) {
         snprintf(ret_why, 512, "it is not the path of a plugin, such as build/my-merge.so");
         return rf_result(RF_PLUGIN_REFUSED);
     }
     RF_TRY(rf_plugin_inspect(ret_file->dir, (enum rf_kind)0, ret_file->name, &ret_file->notes,
                              ret_why));
-    ret_file->kind = kinds[ret_file->notes.note.kind];
+    ret_file->kind = rf_kind_name((enum rf_kind)ret_file->notes.note.kind);
     return rf_result(RF_OK);
 }
