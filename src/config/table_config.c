@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "config/environment.h"
+#include "config/index_config.h"
 #include "config/regions_config.h"
 #include "config/storage_config.h"
 #include "config/tree_text.h"
@@ -88,6 +89,9 @@ const struct rf_setting rf_table_settings[] = {
      "size of the Bloom filters; 0: no filters. Existing files change when they are compacted"},
     {"default_consistency", RF_SET_CHOICE, AT(default_consistency), 0, 0, "eventual",
      "eventual|strong", START, "default consistency level, for reads that do not specify one"},
+    {"indexes", RF_SET_SUBTREE, AT(indexes), 0, 0, "", NULL, START,
+     "up to 8 secondary indexes, by name. Each is a list of JSON fields, such as `by_status: /status /placed`, "
+     "or {plugin, options, scope}"},
     {"hooks", RF_SET_SUBTREE, AT(hooks), 0, 0, "", NULL, START,
      "a list of hook plugins that receive the changes of the table: {plugin, options, backlog, timeout}"},
     {"restored_from", RF_SET_NAMES, AT(restored_from), 0, 0, "", NULL, START,
@@ -179,6 +183,7 @@ static struct rf_result take_document(struct rf_document     *ret_document,
                           &config, problems)
         .rc;
     rf_hooks_config_take(&config, ret_document, problems);
+    rf_indexes_config_take(&config, ret_document, problems);
     rf_storage_config_check(&config, ret_document, problems);
     rf_restoring_take(config.restoring_tree, ret_document, &config.restoring, problems);
     if (ret_document->whole && ret_document->root.kind == RF_TREE_MAP) {
@@ -223,7 +228,7 @@ uint64_t rf_table_options_digest(const struct rf_table_config *config)
     return rf_tree_digest(config->placement.options, 1) ^
            rf_tree_digest(config->conflict.options, 2) ^
            rf_tree_digest(config->compaction.options, 3) ^ rf_tree_digest(config->hooks, 4) ^
-           rf_tree_digest(config->storage.options, 0);
+           rf_tree_digest(config->indexes, 5) ^ rf_tree_digest(config->storage.options, 0);
 }
 
 /* ---- A directory of them ------------------------------------------------------------------ */

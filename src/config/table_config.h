@@ -23,6 +23,15 @@ struct rf_hook_config {
     int64_t               timeout_ms;
 };
 
+#define RF_TABLE_INDEXES_MAX 8u
+
+/* An entry of `indexes`. */
+struct rf_index_config {
+    char                    name[RF_NAME_MAX + 1];
+    struct rf_policy_config policy;
+    bool                    by_group; /* scope: group */
+};
+
 #define RF_SLOPPY_IS_GONE                                                                          \
     "replication.sloppy was removed, because it had no effect: delete it. A write with w=1 needs only one live replica"
 
@@ -42,13 +51,16 @@ struct rf_table_config {
     int64_t requests_per_second; /* 0: no limit */
     int64_t row_cache_bytes;
     int64_t bloom_bits_per_key;
-    int64_t default_consistency; /* 0 eventual, 1 strong */
-    const struct rf_tree *hooks; /* borrowed from the document; NULL: none */
-    struct rf_hook_config hook_list[RF_TABLE_HOOKS_MAX];
-    uint32_t              n_hooks;
-    const struct rf_tree *restoring_tree; /* borrowed from the document; NULL: the table is open */
-    struct rf_restoring   restoring;
-    struct rf_addresses   restored_from;     /* names of tables */
+    int64_t default_consistency;  /* 0 eventual, 1 strong */
+    const struct rf_tree  *hooks; /* borrowed from the document; NULL: none */
+    struct rf_hook_config  hook_list[RF_TABLE_HOOKS_MAX];
+    uint32_t               n_hooks;
+    const struct rf_tree  *indexes; /* borrowed from the document; NULL: none */
+    struct rf_index_config index_list[RF_TABLE_INDEXES_MAX];
+    uint32_t               n_indexes;
+    const struct rf_tree  *restoring_tree; /* borrowed from the document; NULL: the table is open */
+    struct rf_restoring    restoring;
+    struct rf_addresses    restored_from;    /* names of tables */
     char    delimiter[RF_DELIMITER_MAX + 1]; /* of key groups, as written; "": there are none */
     int64_t group_parts;
     struct rf_key_groups  groups;       /* made of these two */
@@ -68,7 +80,7 @@ RF_CHECKED struct rf_result rf_table_config_parse(const char *path, struct rf_sl
                                                   struct rf_document     *ret_document,
                                                   struct rf_problems     *problems);
 
-/* Digest of the options of all plugins, and of the hooks, as written in the file, to compare them after the document is freed. */
+/* Digest of the options of all plugins, and of the hooks and indexes, as written in the file, to compare them after the document is freed. */
 uint64_t rf_table_options_digest(const struct rf_table_config *config);
 
 /* Digest of one plugin's options; NULL: all defaults. */

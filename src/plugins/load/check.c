@@ -42,6 +42,24 @@ void rf_plugins_fix(const struct rf_table_config *config, const struct rf_plugin
     }
 }
 
+bool rf_plugins_allow_indexes(const struct rf_table_file *file, uint64_t capabilities,
+                              struct rf_problems *problems)
+{
+    const struct rf_tree *place = file->config->indexes;
+    if (file->config->n_indexes == 0 ||
+        (capabilities & (RF_LATEST_WINS | RF_MERGES)) == RF_LATEST_WINS) {
+        return true;
+    }
+    rf_problem_at(problems, file->document, place->key_line, place->key_column,
+                  "indexes: a table with %s cannot have indexes, because %s. Indexes need a "
+                  "conflict plugin with which the last write wins, such as conflict-lww",
+                  file->config->conflict.plugin,
+                  (capabilities & RF_MERGES) != 0
+                      ? "a merged value can match a query although no replica's value does"
+                      : "an item with siblings has no single value to index");
+    return false;
+}
+
 /* What one check needs; too large for the stack. */
 struct inspected {
     struct rf_plugin_notes notes;
@@ -53,14 +71,13 @@ static void check_policy(const char *dir, enum rf_kind kind, const struct rf_pol
                          const struct rf_table_file *file, struct rf_buf *fixed,
                          struct rf_problems *problems)
 {
-    static const char *const sections[] = {[RF_KIND_COMPACTION] = "compaction",
-                                           [RF_KIND_CONFLICT] = "conflict",
-                                           [RF_KIND_PLACEMENT] = "placement",
-                                           [RF_KIND_HOOK] = "hooks",
-                                           [RF_KIND_STORAGE] = "storage"};
-    char                     why[512];
-    const struct rf_tree    *place = rf_tree_get(&file->document->root, sections[kind]);
-    struct inspected        *found = RF_NEW(struct inspected);
+    static const char *const sections[] = {
+        [RF_KIND_COMPACTION] = "compaction", [RF_KIND_CONFLICT] = "conflict",
+        [RF_KIND_PLACEMENT] = "placement",   [RF_KIND_HOOK] = "hooks",
+        [RF_KIND_STORAGE] = "storage",       [RF_KIND_INDEX] = "indexes"};
+    char                  why[512];
+    const struct rf_tree *place = rf_tree_get(&file->document->root, sections[kind]);
+    struct inspected     *found = RF_NEW(struct inspected);
     if (found == NULL) {
         rf_problem(problems, "out of memory");
     } else if (rf_ok(rf_plugin_inspect(dir, kind, policy->plugin, &found->notes, why))) {
@@ -68,6 +85,9 @@ static void check_policy(const char *dir, enum rf_kind kind, const struct rf_pol
                                problems);
         if (fixed != NULL) {
             rf_plugins_fix(file->config, &found->notes, found->options, fixed);
+        }
+        if (kind == RF_KIND_CONFLICT) {
+            (void)rf_plugins_allow_indexes(file, found->notes.capabilities, problems);
         }
     } else {
         rf_problem_at(problems, file->document, place == NULL ? 1 : place->line,
@@ -93,6 +113,9 @@ void rf_plugins_check(const char *dir, const struct rf_table_file *file, struct 
     check_policy(dir, RF_KIND_COMPACTION, &table->compaction, file, NULL, problems);
     if (!rf_storage_is_built_in(table)) {
         check_policy(dir, RF_KIND_STORAGE, &table->storage, file, NULL, problems);
+    }
+    for (uint32_t i = 0; i < table->n_indexes; i++) {
+        check_policy(dir, RF_KIND_INDEX, &table->index_list[i].policy, file, NULL, problems);
     }
     for (uint32_t i = 0; i < table->n_hooks; i++) {
         check_hook(dir, &table->hook_list[i], file, problems);

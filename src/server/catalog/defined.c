@@ -12,6 +12,7 @@
 #include "io/fs_posix.h"
 #include "plugins/call/conflict.h"
 #include "server/catalog/engines.h"
+#include "server/catalog/indexes.h"
 #include "server/catalog/placements.h"
 #include "server/catalog/tables.h"
 #include "storage/file/whole_file.h"
@@ -38,6 +39,10 @@ struct rf_server_table *rf_defined_make(struct rf_catalog *catalog, const char *
     table->incarnation = incarnation;
     if (def->problems.count == 0) {
         rf_tables_fill(catalog, table, &def->file, incarnation, places, &problems);
+        /* A mistake in an index must not make the table unusable, so it is only recorded in `lacks`. */
+        struct rf_problems of_indexes = {0};
+        rf_indexes_fill(catalog, table, &def->file, &of_indexes);
+        rf_problems_fini(&of_indexes);
     }
     table->def = rf_table_def_take(def);
     if (name[0] != 0) {

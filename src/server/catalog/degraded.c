@@ -1,10 +1,20 @@
 #include "server/catalog/degraded.h"
 
 #include "plugins/call/conflict.h"
+#include "server/catalog/indexes.h"
 
 static bool is_off(const struct rf_plugin_use *use)
 {
     return use != NULL && atomic_load(&use->off) != 0;
+}
+
+static bool has_index_off(const struct rf_server_table *table)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < table->config.n_indexes && !found; i++) {
+        found = is_off(rf_indexes_plugin(table, i));
+    }
+    return found;
 }
 
 static bool cannot_merge(const struct rf_server_table *table)
@@ -27,7 +37,8 @@ uint32_t rf_catalog_count_degraded(const struct rf_catalog *catalog, bool *ret_m
     *ret_merging = false;
     for (uint32_t at = 0; (table = rf_table_slots_next(&catalog->tables, &at)) != NULL;) {
         n += table->lacks[0] != 0 || table->problem[0] != 0 || is_off(table->policy.conflict) ||
-             is_off(table->policy.compaction) || is_off(table->view.side[0].placement);
+             is_off(table->policy.compaction) || is_off(table->view.side[0].placement) ||
+             has_index_off(table);
         *ret_merging = *ret_merging || cannot_merge(table);
     }
     return n;

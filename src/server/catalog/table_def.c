@@ -11,6 +11,7 @@ static const struct {
     uint32_t    feature;
 } later_settings[] = {
     {"restored_from", RF_FEATURE_RESTORED_FROM},
+    {"indexes", RF_FEATURE_INDEXES},
 };
 
 static uint32_t features_of(const struct rf_table_def *def)

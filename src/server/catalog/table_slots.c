@@ -83,12 +83,22 @@ static void share(struct rf_plugin_use *present, struct rf_plugin_use **use)
     }
 }
 
+/* @param set not yet visible to other threads */
+static void share_indexes(const struct rf_index_set *present, struct rf_index_set *set)
+{
+    for (uint32_t i = 0; present != NULL && set != NULL && i < set->n; i++) {
+        const struct rf_table_index *same = rf_index_set_find(present, set->list[i].signature);
+        share(same == NULL ? NULL : same->plugin, &set->list[i].plugin);
+    }
+}
+
 static void share_plugins(const struct rf_server_table *present, struct rf_server_table *table)
 {
     if (present != NULL) {
         share(present->view.side[0].placement, &table->view.side[0].placement);
         share(present->policy.conflict, &table->policy.conflict);
         share(present->policy.compaction, &table->policy.compaction);
+        share_indexes(present->policy.indexes, table->policy.indexes);
         table->view.conflict = table->policy.conflict;
         struct rf_engine *engine = present->policy.storage;
         if (engine != NULL && table->policy.storage != NULL &&
@@ -133,6 +143,7 @@ void rf_server_table_drop(struct rf_server_table *table)
     rf_plugin_use_drop(table->view.side[0].placement);
     rf_plugin_use_drop(table->policy.conflict);
     rf_plugin_use_drop(table->policy.compaction);
+    rf_index_set_drop(table->policy.indexes);
     rf_engine_drop(table->policy.storage);
     rf_table_def_drop(table->def);
     rf_buf_fini(&table->fixed);

@@ -49,7 +49,7 @@ struct rf_server_table {
     /* This node's definition file differs from the effective definition, and is ignored. */
     _Atomic bool other_file;
     char         problem[512]; /* why the table cannot be served; "" if it can */
-    /* Why the table is served without its compaction strategy or a hook; otherwise "". */
+    /* Why the table is served without its compaction strategy, a hook or an index; otherwise "". */
     char lacks[512];
 };
 

@@ -14,6 +14,7 @@
 #include "ring/ring.h"
 #include "server/catalog/defined.h"
 #include "server/catalog/engines.h"
+#include "server/catalog/indexes.h"
 #include "server/catalog/placements.h"
 #include "server/catalog/table_offer.h"
 #include "server/catalog/versions.h"
@@ -22,9 +23,9 @@
 bool rf_tables_is_shipped(const char *plugin)
 {
     static const char *const names[] = {
-        "compaction-leveled",  "compaction-stl",  "compaction-time-window", "conflict-crdt",
-        "conflict-json-merge", "conflict-lww",    "conflict-siblings",      "placement-copysets",
-        "placement-rack",      "placement-simple"};
+        "compaction-leveled",  "compaction-stl", "compaction-time-window", "conflict-crdt",
+        "conflict-json-merge", "conflict-lww",   "conflict-siblings",      "index-json",
+        "placement-copysets",  "placement-rack", "placement-simple"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(names[i], plugin) == 0) {
             return true;
@@ -412,6 +413,7 @@ static void take_table(void *user, const struct rf_table_file *file)
     const struct rf_map_table *defined = rf_map_table(&catalog->defined, file->config->table);
     rf_tables_fill(catalog, table, file, 1, defined == NULL ? 0 : defined->places,
                    loading->problems);
+    rf_indexes_fill(catalog, table, file, loading->problems);
     table->def = def;
     /* Also those of a file that is overruled: an edit of what decides where rows lie is refused. */
     rf_buf_append_slice(&catalog->fixed, rf_buf_slice(&table->fixed));
@@ -515,7 +517,10 @@ static void compare_table(void *user, const struct rf_table_file *file)
     rf_schema_diff(rf_table_settings, rf_n_table_settings, &table->config, file->config, on_row,
                    comparing);
     if (table->options != rf_table_options_digest(file->config)) {
-        report_change(comparing, comparing->table, "options of its plugins", false);
+        bool same_indexes = rf_tree_digest(table->def->config.indexes, 0) ==
+                            rf_tree_digest(file->config->indexes, 0);
+        report_change(comparing, comparing->table,
+                      same_indexes ? "options of its plugins" : "indexes", false);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "config/storage_config.h"
 #include "plugins/call/quarantine.h"
 #include "plugins/load/check.h"
+#include "server/catalog/indexes.h"
 #include "server/catalog/placements.h"
 #include "server/catalog/tables.h"
 #include "server/catalog/versions.h"
@@ -47,6 +48,11 @@ static uint32_t kind_in(const struct rf_server_table *table, const char *name)
     for (uint32_t kind = RF_KIND_COMPACTION; table != NULL && kind <= RF_KIND_STORAGE; kind++) {
         if (kind != RF_KIND_HOOK && strcmp(config_of(&table->config, kind)->plugin, name) == 0) {
             return kind;
+        }
+    }
+    for (uint32_t i = 0; table != NULL && i < table->config.n_indexes; i++) {
+        if (strcmp(table->config.index_list[i].policy.plugin, name) == 0) {
+            return RF_KIND_INDEX;
         }
     }
     return 0;
@@ -118,16 +124,15 @@ static enum rf_rc add_swap(struct rf_plugin_trial *trial, const struct rf_server
     return trial->swaps.failed ? refuse(trial, RF_NO_MEMORY, "out of memory") : RF_OK;
 }
 
-/* Creates an instance of the new version with the table's options. Returns NULL with the reason in trial->why. */
+/* Creates an instance of the new version with options from the table's definition. Returns NULL with the reason in trial->why. */
 static struct rf_plugin_use *make_use(struct rf_plugin_trial       *trial,
-                                      const struct rf_server_table *table)
+                                      const struct rf_server_table *table,
+                                      const struct rf_tree         *options)
 {
     struct rf_problems    problems = {0};
     struct rf_plugin_use *use = NULL;
-    if (!rf_ok(rf_plugin_use_new(
-            trial->plugin, table->config.table, TRIAL_TABLE,
-            config_of(&table->def->config, trial->plugin->notes.note.kind)->options,
-            &table->def->document, &use, &problems))) {
+    if (!rf_ok(rf_plugin_use_new(trial->plugin, table->config.table, TRIAL_TABLE, options,
+                                 &table->def->document, &use, &problems))) {
         (void)refuse(trial, RF_INVALID_VALUE, "the table '%s' does not fit the new version: %s",
                      table->config.table,
                      problems.n_list == 0 ? "out of memory" : problems.list[0].message);
@@ -255,9 +260,44 @@ static enum rf_rc try_placement(struct rf_plugin_trial *trial, const struct rf_t
     return add_move(trial, table, use, fingerprint);
 }
 
+/* Checks that the new version keeps the signature of index number i. Otherwise all nodes would discard the index at the same time. */
+static enum rf_rc try_index(struct rf_plugin_trial *trial, const struct rf_server_table *table,
+                            uint32_t i, const struct rf_plugin_use *use)
+{
+    const struct rf_plugin_use   *present = rf_indexes_plugin(table, i);
+    const struct rf_index_config *index = &table->config.index_list[i];
+    if (present == NULL || table->policy.indexes->list[i].signature ==
+                               rf_indexes_signature(trial->plugin, use, index->by_group)) {
+        return add_swap(trial, table);
+    }
+    const struct rf_index_ops *before = present->ops, *after = use->ops;
+    return refuse(
+        trial, RF_CONFLICT,
+        "the new version has %s, so the index '%s' of the table '%s' would be unavailable until it is rebuilt: "
+        "give the plugin another name, add a new index with it, and then drop the old index",
+        before->format != after->format ? "another `format`" : "another default for an option",
+        index->name, table->config.table);
+}
+
+/* Returns true if the table's index number i names the plugin, but does not use the new version yet. */
+static bool index_needs_version(const struct rf_plugin_trial *trial,
+                                const struct rf_server_table *table, uint32_t i)
+{
+    const struct rf_plugin_use *use = rf_indexes_plugin(table, i);
+    return strcmp(table->config.index_list[i].policy.plugin, trial->plugin->notes.note.name) == 0 &&
+           (use == NULL || use->ops != &trial->plugin->ops);
+}
+
 static bool has_version(const struct rf_plugin_trial *trial, const struct rf_server_table *table)
 {
-    uint32_t                    kind = trial->plugin->notes.note.kind;
+    uint32_t kind = trial->plugin->notes.note.kind;
+    if (kind == RF_KIND_INDEX) {
+        bool has = true;
+        for (uint32_t i = 0; i < table->config.n_indexes && has; i++) {
+            has = !index_needs_version(trial, table, i);
+        }
+        return has;
+    }
     const struct rf_plugin_use *use = kind == RF_KIND_COMPACTION ? table->policy.compaction
                                       : kind == RF_KIND_CONFLICT ? table->policy.conflict
                                       : rf_placements_has_right_one(table)
@@ -271,14 +311,16 @@ static bool names_plugin(const struct rf_plugin_trial *trial, const struct rf_se
     return kind_in(table, trial->plugin->notes.note.name) == trial->plugin->notes.note.kind;
 }
 
-static enum rf_rc try_table(struct rf_plugin_trial *trial, const struct rf_table_slot *slot,
-                            const struct rf_server_table *table)
+/* Tries one instance of the new version. @param index the number of the index, for an index plugin */
+static enum rf_rc try_instance(struct rf_plugin_trial *trial, const struct rf_table_slot *slot,
+                               const struct rf_server_table *table, uint32_t index)
 {
-    uint32_t kind = trial->plugin->notes.note.kind;
-    if (!names_plugin(trial, table) || has_version(trial, table)) {
-        return RF_OK;
-    }
-    struct rf_plugin_use *use = make_use(trial, table);
+    uint32_t                      kind = trial->plugin->notes.note.kind;
+    const struct rf_table_config *config = &table->def->config;
+    struct rf_plugin_use         *use =
+        make_use(trial, table,
+                 kind == RF_KIND_INDEX ? config->index_list[index].policy.options
+                                       : config_of(config, kind)->options);
     if (use == NULL) {
         return RF_INVALID_VALUE;
     }
@@ -289,6 +331,7 @@ static enum rf_rc try_table(struct rf_plugin_trial *trial, const struct rf_table
     }
     enum rf_rc rc = kind == RF_KIND_PLACEMENT  ? try_placement(trial, slot, table, use)
                     : kind == RF_KIND_CONFLICT ? try_conflict(trial, table, use)
+                    : kind == RF_KIND_INDEX    ? try_index(trial, table, index, use)
                                                : add_swap(trial, table);
     if (atomic_load(&use->failures[RF_OP_CHECK]) + atomic_load(&use->failures[RF_OP_PLACE]) != 0) {
         rc = refuse(trial, RF_INVALID_VALUE, "the new version fails for the table '%s': %s",
@@ -296,6 +339,22 @@ static enum rf_rc try_table(struct rf_plugin_trial *trial, const struct rf_table
     }
     (void)rf_quarantine_end(use);
     rf_plugin_use_drop(use);
+    return rc;
+}
+
+static enum rf_rc try_table(struct rf_plugin_trial *trial, const struct rf_table_slot *slot,
+                            const struct rf_server_table *table)
+{
+    if (!names_plugin(trial, table) || has_version(trial, table)) {
+        return RF_OK;
+    }
+    if (trial->plugin->notes.note.kind != RF_KIND_INDEX) {
+        return try_instance(trial, slot, table, 0);
+    }
+    enum rf_rc rc = RF_OK;
+    for (uint32_t i = 0; i < table->config.n_indexes && rc == RF_OK; i++) {
+        rc = index_needs_version(trial, table, i) ? try_instance(trial, slot, table, i) : RF_OK;
+    }
     return rc;
 }
 

@@ -1,6 +1,7 @@
 #include "server/catalog/versions.h"
 
 #include "base/assert.h"
+#include "server/catalog/indexes.h"
 
 static struct rf_plugin_use **list_uses(const struct rf_catalog *catalog, size_t *ret_n)
 {
@@ -83,6 +84,11 @@ static bool has_table(const struct rf_catalog *catalog, const struct rf_plugin *
             calls(table->policy.compaction, plugin) ||
             (table->policy.storage != NULL && calls(table->policy.storage->use, plugin))) {
             return true;
+        }
+        for (uint32_t i = 0; i < table->config.n_indexes; i++) {
+            if (calls(rf_indexes_plugin(table, i), plugin)) {
+                return true;
+            }
         }
     }
     return false;

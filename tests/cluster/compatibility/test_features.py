@@ -75,7 +75,11 @@ def token_rotation(cluster, lacks):
         check_answer(first.request("POST", f"/admin/v1/tokens/{name}/rotate", json={"grace_seconds": grace}), lacks, "token rotation")
 
 
-CASES = {"RESTORED_FROM": restored_from, "TOKEN_ROTATION": token_rotation}
+def indexes(cluster, lacks):
+    check_setting(cluster, lacks, "indexed", "indexes: {by_total: /total}", "`indexes`")
+
+
+CASES = {"RESTORED_FROM": restored_from, "TOKEN_ROTATION": token_rotation, "INDEXES": indexes}
 
 # The settings of tables that release 0.4.0 knows.
 BASE_SETTINGS = {"version", "table", "replication.n", "replication.write_quorum", "replication.read_quorum", "replication.regions", "replication.quorum",

@@ -7,10 +7,21 @@
 #include "http/json.h"
 #include "plugins/call/quarantine.h"
 #include "server/api/query.h"
+#include "server/catalog/indexes.h"
 #include "server/host/control/views.h"
 #include "server/host/control_host.h"
 
-enum { COMPACTION, CONFLICT, PLACEMENT, STORAGE, FORMER_STORAGE, KINDS, POLICIES = STORAGE };
+/* The places in which a table can have a plugin. Each of its indexes has one, from INDEX on. */
+enum {
+    COMPACTION,
+    CONFLICT,
+    PLACEMENT,
+    INDEX,
+    STORAGE = INDEX + RF_INDEXES_MAX,
+    FORMER_STORAGE,
+    KINDS,
+    POLICIES = STORAGE
+};
 
 /* A table's policy of each kind. NULL: it was refused, or the table was dropped. */
 static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_t kind)
@@ -19,9 +30,15 @@ static struct rf_plugin_use *use_of(const struct rf_server_table *table, uint32_
     if (table == NULL) {
         return NULL;
     }
-    return kind == COMPACTION ? table->policy.compaction
-           : kind == CONFLICT ? table->policy.conflict
-                              : table->view.side[0].placement;
+    return kind == COMPACTION  ? table->policy.compaction
+           : kind == CONFLICT  ? table->policy.conflict
+           : kind == PLACEMENT ? table->view.side[0].placement
+                               : rf_indexes_plugin(table, kind - INDEX);
+}
+
+static bool is_index(uint32_t kind)
+{
+    return kind >= INDEX && kind < POLICIES;
 }
 
 /* The policies and engines of all slots of tables in turn, or NULL. @param index below KINDS times their number */
@@ -41,12 +58,48 @@ static struct rf_plugin_use *use_at(const struct rf_server *server, uint32_t ind
 static const struct rf_plugin_use *listed_at(const struct rf_server *server, uint32_t index)
 {
     const struct rf_plugin_use *use = use_at(server, index);
+    for (uint32_t u = index - 1; use != NULL && is_index(index % KINDS) && is_index(u % KINDS);
+         u--) {
+        const struct rf_plugin_use *earlier = use_at(server, u);
+        use = earlier != NULL && earlier->ops == use->ops ? NULL : use;
+    }
     if (use == NULL || index % KINDS != FORMER_STORAGE) {
         return use;
     }
     const struct rf_plugin_use *present = use_at(server, index - 1);
     bool listed = present != NULL && strcmp(present->plugin, use->plugin) == 0;
     return listed || atomic_load(&use->off) == 0 ? NULL : use;
+}
+
+struct totals {
+    uint64_t failures[RF_OPERATIONS];
+    bool     is_off;
+};
+
+/* Adds up the instances of a plugin that listed_at has returned, because a table can use one plugin for several indexes. */
+static struct totals totals_at(const struct rf_server *server, uint32_t index,
+                               const struct rf_plugin_use *listed)
+{
+    const struct rf_plugin_use *uses[RF_INDEXES_MAX] = {listed};
+    uint32_t                    n = 1;
+    struct totals               totals = {0};
+    for (uint32_t u = index + 1; is_index(index % KINDS) && is_index(u % KINDS); u++) {
+        const struct rf_plugin_use *use = use_at(server, u);
+        bool                        is_new = use != NULL && use->ops == listed->ops;
+        for (uint32_t i = 0; i < n; i++) {
+            is_new = is_new && uses[i] != use; /* equal indexes may share an instance */
+        }
+        if (is_new) {
+            uses[n++] = use;
+        }
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        totals.is_off = totals.is_off || atomic_load(&uses[i]->off) != 0;
+        for (uint32_t o = 0; o < RF_OPERATIONS; o++) {
+            totals.failures[o] += atomic_load(&uses[i]->failures[o]);
+        }
+    }
+    return totals;
 }
 
 /* ---- Status ------------------------------------------------------------------------------- */
@@ -56,6 +109,7 @@ static const char *describe_loss(uint32_t kind)
 {
     return kind == COMPACTION ? "the table is compacted by compaction-stl"
            : kind == CONFLICT ? "concurrent values are kept as they are"
+           : is_index(kind)   ? "this node cannot answer queries on its index"
                               : "the table keeps the replicas that it has";
 }
 
@@ -75,12 +129,13 @@ bool rf_api_plugin_problem(const struct rf_server_table *table, char ret_text[51
     return table->lacks[0] != 0;
 }
 
-static void put_use(struct rf_buf *body, const struct rf_plugin_use *use, bool file_differs)
+static void put_use(struct rf_buf *body, const struct rf_plugin_use *use, struct totals totals,
+                    bool file_differs)
 {
     struct rf_quarantined found;
     uint64_t              failures = 0;
     for (uint32_t o = 0; o < RF_OPERATIONS; o++) {
-        failures += atomic_load(&use->failures[o]);
+        failures += totals.failures[o];
     }
     rf_json_open(body, NULL, "{");
     rf_json_text(body, "table", use->table);
@@ -126,7 +181,7 @@ static void put_plugin(struct rf_buf *body, const struct rf_server *server,
     for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         const struct rf_plugin_use *use = listed_at(server, u);
         if (use != NULL && use->content_hash == plugin->content_hash) {
-            put_use(&uses, use,
+            put_use(&uses, use, totals_at(server, u, use),
                     u % KINDS == PLACEMENT &&
                         atomic_load(&server->catalog.tables.list[u / KINDS].other_placement));
         }
@@ -177,26 +232,38 @@ void rf_api_plugin_list(struct rf_exchange *exchange)
 /* ---- Metrics ------------------------------------------------------------------------------ */
 
 /* The operation of each kind whose failures are shown also when there are none, so that an alert sees the first one. */
-static const enum rf_operation main_operations[KINDS] = {RF_OP_PICK, RF_OP_MERGE, RF_OP_PLACE,
-                                                         RF_OP_STORAGE, RF_OP_STORAGE};
+static enum rf_operation main_operation(uint32_t kind)
+{
+    return kind == COMPACTION  ? RF_OP_PICK
+           : kind == CONFLICT  ? RF_OP_MERGE
+           : kind == PLACEMENT ? RF_OP_PLACE
+           : is_index(kind)    ? RF_OP_TERMS
+                               : RF_OP_STORAGE;
+}
+
+static void put_failures(struct rf_buf *body, const struct rf_plugin_use *use, struct totals totals,
+                         uint32_t kind)
+{
+    for (uint32_t o = 0; o < RF_OPERATIONS; o++) {
+        if (totals.failures[o] != 0 || o == main_operation(kind)) {
+            rf_buf_printf(
+                body,
+                "ringfort_plugin_failures_total{plugin=\"%s\",table=\"%s\",operation=\"%s\"} %llu\n",
+                use->plugin, use->table, rf_operation_name((enum rf_operation)o),
+                (unsigned long long)totals.failures[o]);
+        }
+    }
+}
 
 /* Names of plugins and tables need no escapes: the loader and the table files allow only letters, digits and -_. */
 void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *server)
 {
     rf_api_metric_family(body, "ringfort_plugin_failures_total",
                          "Failed calls to plugins: faults, timeouts and invalid results.");
-    for (uint32_t i = 0; i < server->catalog.tables.n * KINDS * RF_OPERATIONS; i++) {
-        uint32_t                    u = i / RF_OPERATIONS;
-        enum rf_operation           operation = (enum rf_operation)(i % RF_OPERATIONS);
+    for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         const struct rf_plugin_use *use = listed_at(server, u);
-        uint64_t failures = use == NULL ? 0 : atomic_load(&use->failures[operation]);
-        bool     shown = use != NULL && (failures != 0 || operation == main_operations[u % KINDS]);
-        if (shown) {
-            rf_buf_printf(
-                body,
-                "ringfort_plugin_failures_total{plugin=\"%s\",table=\"%s\",operation=\"%s\"} %llu\n",
-                use->plugin, use->table, rf_operation_name(operation),
-                (unsigned long long)failures);
+        if (use != NULL) {
+            put_failures(body, use, totals_at(server, u, use), u % KINDS);
         }
     }
     rf_api_metric_family(body, "ringfort_plugin_off",
@@ -204,8 +271,8 @@ void rf_api_put_plugin_metrics(struct rf_buf *body, const struct rf_server *serv
     for (uint32_t u = 0; u < server->catalog.tables.n * KINDS; u++) {
         const struct rf_plugin_use *use = listed_at(server, u);
         if (use != NULL) {
-            rf_buf_printf(body, "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %u\n", use->plugin,
-                          use->table, atomic_load(&use->off));
+            rf_buf_printf(body, "ringfort_plugin_off{plugin=\"%s\",table=\"%s\"} %d\n", use->plugin,
+                          use->table, totals_at(server, u, use).is_off);
         }
     }
 }
