@@ -180,6 +180,18 @@ static inline bool rf_json_is_half_(const uint8_t *bytes)
 /* Returns the offset after the run of ASCII characters that need no escape. */
 static inline uint64_t rf_json_plain_(struct rf_bytes text, uint64_t at)
 {
+#if defined(__BYTE_ORDER__) && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    /* Eight bytes at a time. Each subtraction sets the top bit of a byte that ends the run, and its borrow affects only later bytes. */
+    for (const uint64_t ones = 0x0101010101010101u; at + 8 <= text.size; at += 8) {
+        uint64_t word;
+        memcpy(&word, text.data + at, 8);
+        uint64_t ends = word | (word - ones * 0x20) | ((word ^ ones * '"') - ones) |
+                        ((word ^ ones * '\\') - ones);
+        if ((ends & ones * 0x80) != 0) {
+            return at + (uint64_t)__builtin_ctzll(ends & ones * 0x80) / 8;
+        }
+    }
+#endif
     while (at < text.size && text.data[at] >= 0x20 && text.data[at] < 0x80 &&
            text.data[at] != '"' && text.data[at] != '\\') {
         at++;

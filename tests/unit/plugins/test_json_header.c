@@ -174,11 +174,26 @@ static void writing(void **state)
     free_answer(&answer);
 }
 
+/* Strings are scanned eight bytes at a time, so each byte is tried at each position of a word and of the remainder. */
+static void bytes_in_strings(void **)
+{
+    for (uint32_t at = 1; at < 20; at++) {
+        for (uint32_t byte = 0; byte < 256; byte++) {
+            uint8_t text[] = "\"  !!##[[]]~~qqqqqqq\"";
+            text[at] = (uint8_t)byte;
+            struct rf_json json = rf_json_begin((struct rf_bytes){text, sizeof(text) - 1});
+            assert_int_equal(rf_json_end(&json),
+                             byte >= 0x20 && byte < 0x80 && byte != '"' && byte != '\\');
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(mistakes), cmocka_unit_test(cut_texts), cmocka_unit_test(nesting),
-        cmocka_unit_test(members),  cmocka_unit_test(numbers),   cmocka_unit_test(writing),
+        cmocka_unit_test(mistakes),         cmocka_unit_test(cut_texts), cmocka_unit_test(nesting),
+        cmocka_unit_test(members),          cmocka_unit_test(numbers),   cmocka_unit_test(writing),
+        cmocka_unit_test(bytes_in_strings),
     };
     return cmocka_run_group_tests_name("json_header", tests, NULL, NULL);
 }
