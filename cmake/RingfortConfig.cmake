@@ -11,7 +11,7 @@ function(ringfort_plugin name)
     set_target_properties(${name} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}")
 endfunction()
 
-# A conflict, compaction or placement plugin in C++. It may need no libstdc++ when it is loaded, so the parts that it uses are linked
+# A policy plugin in C++. It may need no libstdc++ when it is loaded, so the parts that it uses are linked
 # into it, with a runtime that takes memory from the call's arena.
 function(ringfort_cxx_policy name)
     set(sdk "${RINGFORT_PREFIX}/share/ringfort/sdk/cxx")

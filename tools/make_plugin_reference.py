@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes docs/plugins/reference.md and json.md of their headers: the comments as text, the declarations without function bodies.
+"""Makes docs/plugins/reference.md, json.md and index-reference.md of their headers: the comments as text, the declarations without function bodies.
 With --check, fails when a file is not current."""
 import pathlib
 import re
@@ -7,7 +7,8 @@ import sys
 
 root = pathlib.Path(__file__).resolve().parent.parent
 # header, page, its title, and the heading of what comes before the first section
-PAGES = [("plugin.h", "reference.md", "Reference", "## Versions and results"), ("json.h", "json.md", "JSON in plugins", "")]
+PAGES = [("plugin.h", "reference.md", "Reference", "## Versions and results"), ("json.h", "json.md", "JSON in plugins", ""),
+         ("index_plugin.h", "index-reference.md", "Index plugin reference", "## Declarations")]
 
 
 def text_of(comment):

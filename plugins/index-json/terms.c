@@ -79,7 +79,8 @@ static uint32_t select_fields(const struct fields *fields, uint32_t wanted, uint
     return selected;
 }
 
-/* Reads one value, to which the first `depth` steps of the fields in the bit mask `wanted` lead. It recurses at most STEPS_MAX times. */
+/* Reads one value, to which the first `depth` steps of the fields in the bit mask `wanted` lead. */
+/* NOLINTNEXTLINE(misc-no-recursion): at most STEPS_MAX levels deep */
 static void find_fields(struct search *search, struct rf_json *json, uint32_t wanted,
                         uint32_t depth)
 {
@@ -121,7 +122,7 @@ static bool append_fields(const struct search *search, uint32_t first, uint32_t 
                           struct term *term)
 {
     const struct options *options = search->in->options;
-    for (uint32_t i = first; i < end; i++) {
+    for (uint32_t i = first; i < end && i < FIELDS_MAX; i++) {
         struct rf_json json = reader_at(search, search->found[i]);
         struct scalar  scalar;
         if (search->found[i] != MISSING && encode_scalar(&json, options->fold_case != 0, &scalar)) {

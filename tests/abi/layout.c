@@ -169,6 +169,34 @@ AT(rf_conflict_in, now_ms, 96);
 AT(rf_conflict_out, removes, 284);
 AT(rf_conflict_out, ttl_s, 288);
 AT(rf_conflict_ops, update, 48);
+
+#include "ringfort/index_plugin.h"
+
+PIN(RF_KIND_INDEX == 6 && RF_TERM_SORTED == 512 && RF_BOUND_MAX == 65536);
+PIN(RF_BELOW_HIGH == 0 && RF_UP_TO_HIGH == 1 && RF_HIGH_PREFIX == 2);
+
+SIZE(rf_index_in, 56);
+AT(rf_index_in, size, 0);
+AT(rf_index_in, reserved, 4);
+AT(rf_index_in, options, 8);
+AT(rf_index_in, key, 16);
+AT(rf_index_in, value, 32);
+AT(rf_index_in, arena, 48);
+
+SIZE(rf_index_out, 264);
+AT(rf_index_out, size, 0);
+AT(rf_index_out, reserved, 4);
+AT(rf_index_out, term, 8);
+AT(rf_index_out, range, 16);
+AT(rf_index_out, error, 24);
+
+SIZE(rf_index_ops, 40);
+AT(rf_index_ops, size, 0);
+AT(rf_index_ops, format, 4);
+AT(rf_index_ops, capabilities, 8);
+AT(rf_index_ops, check, 16);
+AT(rf_index_ops, terms, 24);
+AT(rf_index_ops, query, 32);
 #endif
 
 #if RF_MINOR >= 1

@@ -17,7 +17,8 @@ EACH_COMPILER = [name if name.startswith("gcc") else pytest.param(name, marks=py
 
 
 @pytest.mark.parametrize("compiler", EACH_COMPILER)
-@pytest.mark.parametrize("source", ["layout.c", "placement_reverse.c", "conflict_kept.c", "../../plugins/template/hook.c"])
+@pytest.mark.parametrize("source", ["layout.c", "placement_reverse.c", "conflict_kept.c", "../../plugins/template/hook.c",
+                                    "../../plugins/template/index.c"])
 def test_header_alone(compiler, source, tmp_path):
     """C4, C10: the header and the layout compile with no other header of this project on the include path."""
     program, *flags = COMPILERS[compiler]

@@ -62,6 +62,9 @@ seeds("crdt", b"\0003\0-5\0002", b"\1{\"add\":[\"a\",\"\\u00e9\\ud83d\\ude00\"]}
 seeds("patch", '{"a":[1,2.50,{"b":"\\u00e9"}],"~/":null}\0[{"op":"test","path":"/a/1","value":25e-1},{"op":"move","from":"/~0~1","path":"/a/-"}]',
       '\0[{"op":"init","path":"","value":{}},{"op":"incr","path":"/n","value":-1,"min":-2,"max":2},{"op":"absent","path":"/m/0"}]',
       '[[],{}]\0[{"op":"copy","from":"","path":"/0/0"},{"op":"replace","path":"/1","value":1},{"op":"add","path":"/2","value":2},{"op":"remove","path":""}]')
+seeds("index_json", '/a /b/~1/0\0{"a":"\\u00c4é\\u0000","b":{"/":[-12.50e300]},"c":[{}]}\0{"/a":"x","/b/~1/0":{"gt":-1,"lte":1e2}}',
+      '/t/*/x /a\0\ufeff{"t":[{"x":true},null,{"x":0.01}],"a":null}\0{"/t/*/x":{"prefix":"\\ud83d"}}',
+      '/a\0{"b":' + "[" * 1100 + "]" * 1100 + ',"a":"' + "x" * 2050 + '"}')
 seeds("json", r'{"a": [1, -2.5e-3, true, false, null, {}], "\u00e9\n": "\ud83d\ude00 é€😀", "a": null, "b": -9223372036854775808}',
       "[" * 64 + "0" + "]" * 64, '{"c":1,"b":2,"a":3,"":0.1234567890123456789012E+300}')
 def row(key, value):

@@ -92,6 +92,35 @@ pub struct rf_conflict_ops {
     pub update: Option<Operation<rf_conflict_in, rf_conflict_out>>,
 }
 
+#[repr(C)]
+pub struct rf_index_in {
+    pub size: u32,
+    pub reserved: u32,
+    pub options: *const u8,
+    pub key: rf_bytes,
+    pub value: rf_bytes,
+    pub arena: *const rf_call_arena,
+}
+
+#[repr(C)]
+pub struct rf_index_out {
+    pub size: u32,
+    pub reserved: u32,
+    pub term: unsafe extern "C" fn(*mut rf_index_out, *const u8, u64),
+    pub range: unsafe extern "C" fn(*mut rf_index_out, *const u8, u64, *const u8, u64, u32),
+    pub error: rf_error,
+}
+
+#[repr(C)]
+pub struct rf_index_ops {
+    pub size: u32,
+    pub format: u32,
+    pub capabilities: u64,
+    pub check: Check,
+    pub terms: Operation<rf_index_in, rf_index_out>,
+    pub query: Operation<rf_index_in, rf_index_out>,
+}
+
 /// A sorted run: the output of one flush or compaction in one storage partition.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default)]

@@ -9,7 +9,8 @@ pub enum Error {
     /// A plugin fault. After a few, a policy is disabled for the table. An engine is closed and
     /// reopened.
     Failed(String),
-    /// Conflict: the client's fault. It gets 422 with the text.
+    /// Conflict: the client's fault. It gets 422 with the text. Index: the query is malformed, and
+    /// the client gets 400 with the text.
     BadValue(String),
     /// Conflict: nothing is stored, and the client gets 409 and a context.
     TooMany,

@@ -7,6 +7,7 @@
 //! | conflict | [`conflict::Conflict`] | [`conflict_plugin!`] |
 //! | conflict, only to replace JSON Patch | [`conflict::Update`] | [`update_plugin!`] |
 //! | compaction | [`compaction::Compaction`] | [`compaction_plugin!`] |
+//! | index | [`index::Index`] | [`index_plugin!`] |
 //! | placement | [`placement::Placement`] | [`placement_plugin!`] |
 //! | storage, with the feature `std` | `storage::Engine` | `storage_plugin!` |
 //!
@@ -27,6 +28,7 @@ pub mod conflict;
 #[doc(hidden)]
 pub mod debug;
 mod error;
+pub mod index;
 #[doc(hidden)]
 pub mod note;
 pub mod option;

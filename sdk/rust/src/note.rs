@@ -85,7 +85,8 @@ macro_rules! plugin {
     };
 }
 
-/// Declares what clients may send to a table with this conflict plugin, each at most 63 bytes.
+/// Declares what clients may send to a table with this conflict or index plugin, each
+/// at most 63 bytes.
 /// `ringfort plugin check` makes its cases of these. One with `change` or `update` needs two.
 #[macro_export]
 macro_rules! examples {

@@ -375,6 +375,11 @@ static void print_plugin_lines(const struct rf_devcluster *dev)
     if (strcmp(dev->plugin_kind, "hook") == 0) {
         fprintf(stderr, "Files of the hook on n1: %s/n1/data/hooks/%s/%s/files\n", dev->dir,
                 dev->plugin_name, dev->plugin_name);
+    } else if (strcmp(dev->plugin_kind, "index") == 0) {
+        fprintf(
+            stderr,
+            "Query its index with POST /api/v1/tables/%s/indexes/example/query and a body {\"where\": ...}.\n",
+            dev->plugin_name);
     } else if (strcmp(dev->plugin_kind, "storage") == 0) {
         fprintf(
             stderr,

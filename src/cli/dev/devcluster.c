@@ -162,9 +162,10 @@ static bool save_tables(const struct rf_devcluster *dev)
     if (!saved || dev->plugin == NULL) {
         return saved;
     }
-    struct rf_path policy =
-        rf_path(is_kind(dev, "hook") ? "%ss: [{plugin: %s}]\n" : "%s: {plugin: %s}\n",
-                dev->plugin_kind, dev->plugin_name);
+    struct rf_path policy = rf_path(is_kind(dev, "hook")    ? "%ss: [{plugin: %s}]\n"
+                                    : is_kind(dev, "index") ? "%ses: {example: {plugin: %s}}\n"
+                                                            : "%s: {plugin: %s}\n",
+                                    dev->plugin_kind, dev->plugin_name);
     return rf_site_save_table(dev->dir, dev->plugin_name, replication.text, policy.text) &&
            rf_dev_copy_plugins(dev, rf_path("%s/plugins", dev->dir).text);
 }

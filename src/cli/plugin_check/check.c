@@ -46,16 +46,21 @@ uint64_t rf_check_now_ns(void)
     return read_ns(CLOCK_MONOTONIC);
 }
 
+uint64_t rf_check_cpu_ns(void)
+{
+    return read_ns(CLOCK_THREAD_CPUTIME_ID);
+}
+
 void rf_check_call_begin(struct rf_checked *checked)
 {
-    checked->began_processor_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+    checked->began_processor_ns = rf_check_cpu_ns();
     checked->began_ns = rf_check_now_ns();
 }
 
 void rf_check_call_end(struct rf_checked *checked)
 {
     rf_histogram_record(&checked->call_ns, rf_check_now_ns() - checked->began_ns);
-    if (read_ns(CLOCK_THREAD_CPUTIME_ID) - checked->began_processor_ns >= RF_SLOW_MS * 1000000ull) {
+    if (rf_check_cpu_ns() - checked->began_processor_ns >= RF_SLOW_MS * 1000000ull) {
         checked->slow_calls |= UINT64_C(1) << (checked->n_calls % 64);
     }
     checked->n_calls++;
@@ -201,8 +206,12 @@ static bool check_property(struct run *run, uint32_t number, const struct rf_che
 
 static bool replay(struct run *run, const char *path)
 {
-    if (!run->is_from_node && (!rf_case_load(run->one, path, run->checked->notes->note.name) ||
-                               run->one->property >= run->n_properties)) {
+    if (!run->is_from_node && !rf_case_load(run->one, path, run->checked->notes->note.name)) {
+        return false;
+    }
+    if (!run->is_from_node && run->one->property >= run->n_properties) {
+        rf_notice("%s is for a rule that does not apply; use the same options as when it was saved",
+                  path);
         return false;
     }
     run->one->verbose = messages.are_shown = true;
@@ -269,9 +278,10 @@ bool rf_check_plugin(const struct rf_plugin *plugin, struct rf_plugin_use *use,
 {
     static struct rf_checked checked;
     struct run               run = {.checked = &checked, .path = plugin->path};
-    checked = (struct rf_checked){.notes = &plugin->notes, .use = use};
+    checked = (struct rf_checked){.notes = &plugin->notes, .use = use, .against = options->against};
     run.properties =
         plugin->notes.note.kind == RF_KIND_CONFLICT ? rf_check_conflict(&checked, &run.n_properties)
+        : plugin->notes.note.kind == RF_KIND_INDEX  ? rf_check_index(&checked, &run.n_properties)
         : plugin->notes.note.kind == RF_KIND_PLACEMENT ? rf_check_placement(&run.n_properties)
                                                        : rf_check_compaction(&run.n_properties);
     if (options->replay != NULL && rf_node_case_is(options->replay)) {

@@ -8,6 +8,8 @@ struct rf_check_options {
     uint64_t    seed;
     uint32_t    cases;  /* of each property; 0: the usual number */
     const char *replay; /* file with one case, which is run alone; NULL: none */
+    struct rf_plugin_use
+        *against; /* an older build of an index plugin, to compare with; NULL: none */
     bool
         has_plugin_options; /* the command line sets options of the plugin; they replace those of a node's case */
 };

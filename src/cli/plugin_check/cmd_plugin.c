@@ -17,7 +17,7 @@
 
 static struct {
     long        seed, cases;
-    const char *replay, *symfs;
+    const char *replay, *symfs, *against;
     bool        debug;
 } options = {.seed = 1};
 
@@ -27,6 +27,8 @@ static const struct rf_cli_option option_table[] = {
     {"cases", "N", "number of test cases for each rule", .count = &options.cases,
      .max = 1000000000},
     {"replay", "FILE", "run only the test case in this file", .text = &options.replay},
+    {"against", "FILE", "also compare the terms of an index plugin with those of this older build",
+     .text = &options.against},
     {"debug", NULL, "print all debug messages of a policy, not only those of a failing case",
      .flag = &options.debug},
     {"symfs", "DIR",
@@ -100,8 +102,8 @@ static int run_plugin_info(struct rf_cli *cli)
             "{ss,ss,ss,so,so}", "name", note->name, "version", note->version, "kind", file.kind,
             "abi", json_sprintf("%u.%u", note->major, note->minor), "options", list));
     }
-    printf("%s %s: a %s plugin for ABI %u.%u\n", note->name, note->version, file.kind, note->major,
-           note->minor);
+    printf("%s %s: %s %s plugin for ABI %u.%u\n", note->name, note->version,
+           note->kind == RF_KIND_INDEX ? "an" : "a", file.kind, note->major, note->minor);
     for (uint32_t i = 0; i < file.notes.n_options; i++) {
         print_option(&file.notes.options[i]);
     }
@@ -139,8 +141,8 @@ static bool parse_options(const struct rf_cli *cli, struct rf_document *document
 }
 
 static struct rf_plugin_use *load(struct rf_registry *registry, const struct rf_cli *cli,
-                                  const struct rf_plugin_file *file,
-                                  const struct rf_plugin     **ret_plugin)
+                                  const char *path, const struct rf_plugin_file *file,
+                                  const struct rf_plugin **ret_plugin)
 {
     char                  why[512];
     struct rf_document    document = {0};
@@ -149,7 +151,7 @@ static struct rf_plugin_use *load(struct rf_registry *registry, const struct rf_
     bool                  given = cli->n_words > 1;
     if (!rf_ok(rf_registry_get(registry, (enum rf_kind)file->notes.note.kind, file->name,
                                ret_plugin, why))) {
-        rf_notice("%s is refused: %s", cli->words[0], why);
+        rf_notice("%s is refused: %s", path, why);
         return NULL;
     }
     if (!given || parse_options(cli, &document, &problems)) {
@@ -205,7 +207,7 @@ static struct rf_plugin_use *load_engine(const void *context)
 {
     const struct engine_source *source = context;
     const struct rf_plugin     *plugin = NULL;
-    return load(source->registry, source->cli, source->file, &plugin);
+    return load(source->registry, source->cli, source->cli->words[0], source->file, &plugin);
 }
 
 static int check_engine(struct rf_registry *registry, const struct rf_cli *cli,
@@ -220,12 +222,43 @@ static int check_engine(struct rf_registry *registry, const struct rf_cli *cli,
                                          : RF_EXIT_FAILED;
 }
 
+/* Checks a policy, and compares it with the build that --against names, which gets the same options. */
+static int check_policy(const struct rf_cli *cli, const struct rf_plugin *plugin,
+                        struct rf_plugin_use *use)
+{
+    static struct rf_plugin_file old_file;
+    struct rf_check_options      check = check_options(cli);
+    if (options.against == NULL) {
+        return rf_check_plugin(plugin, use, &check) ? RF_EXIT_OK : RF_EXIT_FAILED;
+    }
+    if (!rf_cli_plugin_file(options.against, &old_file)) {
+        return RF_EXIT_INVALID;
+    }
+    if (old_file.notes.note.kind != RF_KIND_INDEX) {
+        rf_notice("%s is not an index plugin", options.against);
+        return RF_EXIT_INVALID;
+    }
+    const struct rf_plugin *old = NULL;
+    struct rf_registry     *registry = rf_registry_new(old_file.dir);
+    check.against = registry == NULL ? NULL : load(registry, cli, options.against, &old_file, &old);
+    int code = check.against == NULL                  ? RF_EXIT_INVALID
+               : rf_check_plugin(plugin, use, &check) ? RF_EXIT_OK
+                                                      : RF_EXIT_FAILED;
+    rf_mem_free(check.against);
+    rf_registry_free(registry);
+    return code;
+}
+
 static int check_file(const struct rf_cli *cli)
 {
     static struct rf_plugin_file file;
     const struct rf_plugin      *plugin = NULL;
     if (!rf_cli_plugin_file(cli->words[0], &file)) {
         return RF_EXIT_INVALID;
+    }
+    if (options.against != NULL && file.notes.note.kind != RF_KIND_INDEX) {
+        rf_notice("--against is only for index plugins");
+        return RF_EXIT_USAGE;
     }
     if (file.notes.note.kind == RF_KIND_HOOK) {
         return check_hook(cli, &file);
@@ -237,11 +270,11 @@ static int check_file(const struct rf_cli *cli)
     }
     rf_check_show_messages(options.debug);
     bool                  is_engine = file.notes.note.kind == RF_KIND_STORAGE;
-    struct rf_plugin_use *use = is_engine ? NULL : load(registry, cli, &file, &plugin);
-    int                   code = is_engine ? check_engine(registry, cli, &file) : RF_EXIT_INVALID;
+    struct rf_plugin_use *use =
+        is_engine ? NULL : load(registry, cli, cli->words[0], &file, &plugin);
+    int code = is_engine ? check_engine(registry, cli, &file) : RF_EXIT_INVALID;
     if (use != NULL) {
-        struct rf_check_options check = check_options(cli);
-        code = rf_check_plugin(plugin, use, &check) ? RF_EXIT_OK : RF_EXIT_FAILED;
+        code = check_policy(cli, plugin, use);
     }
     rf_mem_free(use);
     rf_registry_free(registry);
@@ -270,6 +303,6 @@ static int run_plugin_check(struct rf_cli *cli)
 
 RF_COMMAND(plugin_check, .name = "plugin check", .words = {"FILE [NAME=VALUE]...", 1, 64},
            .run = run_plugin_check, .options = option_table,
-           .takes = "seed cases replay debug output",
+           .takes = "seed cases replay against debug output",
            .help = "test whether a plugin follows the rules of its kind, with these options",
            .example = "plugin check largest.so");

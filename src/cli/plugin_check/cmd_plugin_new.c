@@ -42,7 +42,7 @@ struct language {
 
 static const struct kind kinds[] = {
     {"compaction", true}, {"conflict", true}, {"placement", true},
-    {"storage", false},   {"hook", false},
+    {"index", true},      {"storage", false}, {"hook", false},
 };
 
 static const struct language languages[] = {
@@ -86,14 +86,16 @@ static bool begins_with(const char *text, const char *word)
     return strncmp(text, word, strlen(word)) == 0;
 }
 
-/* Handles conditional template lines. A line that starts with @policy@, @io@ (storage and hook), @storage@ or @hook@ is only for
- * that kind of plugin. Returns the text after the marker, or after the whole line if it does not apply. */
+/* Handles conditional template lines. A line that starts with @policy@, @io@ (storage and hook), @storage@, @hook@ or @sim@ (the
+ * kinds that the simulator runs) is only for that kind of plugin.
+ * Returns the text after the marker, or after the whole line if it does not apply. */
 static const char *pass_mark(const char *line, const struct kind *kind)
 {
     const struct {
         const char *mark;
         bool        applies;
     } marks[] = {{"@policy@", kind->is_policy},
+                 {"@sim@", kind->is_policy && strcmp(kind->name, "index") != 0},
                  {"@io@", !kind->is_policy},
                  {"@storage@", strcmp(kind->name, "storage") == 0},
                  {"@hook@", strcmp(kind->name, "hook") == 0}};
@@ -232,7 +234,7 @@ static bool choose_templates(const char *kind, const char *language, struct orde
         }
     }
     if (order->kind == NULL) {
-        rf_notice("a plugin is of the kind compaction, conflict, placement, storage or "
+        rf_notice("a plugin is of the kind compaction, conflict, index, placement, storage or "
                   "hook, not '%s'",
                   kind);
         return false;
@@ -310,5 +312,5 @@ RF_COMMAND(
     plugin_new, .name = "plugin new", .words = {"KIND NAME", 2, 2}, .run = run_plugin_new,
     .options = option_table, .takes = "language output",
     .help =
-        "create a plugin from a template in this directory: compaction, conflict, placement, storage or hook",
+        "create a plugin from a template in this directory: compaction, conflict, index, placement, storage or hook",
     .example = "plugin new conflict largest");

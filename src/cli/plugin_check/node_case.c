@@ -10,6 +10,7 @@
 #include "plugins/call/compaction.h"
 #include "plugins/call/conflict.h"
 #include "plugins/call/conflict_ask.h"
+#include "plugins/call/index_batch.h"
 #include "plugins/call/placement.h"
 #include "plugins/call/saved_calls.h"
 
@@ -78,6 +79,46 @@ static bool call_place(struct rf_checked *checked, struct rf_case *one)
     return placed;
 }
 
+static void note_failure(void *user, uint32_t, struct rf_terms terms)
+{
+    *(bool *)user |= terms.status == RF_TERMS_FAILED;
+}
+
+static bool call_terms(struct rf_checked *checked, struct rf_case *one)
+{
+    const struct rf_index_batch *batch = saved.in;
+    bool                         failed = false;
+    for (uint32_t i = 0; i < batch->n_items && i < VALUES_SHOWN; i++) {
+        const struct rf_index_item *item = &batch->items[i];
+        note_bytes(one, "key", (struct rf_bytes){item->key.data, item->key.size});
+        note_bytes(one, "value", (struct rf_bytes){item->value.data, item->value.size});
+    }
+    struct rf_terms_call call = {.plugin = checked->use,
+                                 .items = batch->items,
+                                 .n_items = batch->n_items,
+                                 .in_background = batch->in_background != 0,
+                                 .first_in = batch->has_first_in != 0 ? &batch->first_in : NULL,
+                                 .reverse = batch->reverse != 0,
+                                 .take = note_failure,
+                                 .user = &failed};
+    return rf_index_call_terms(&call) && !failed;
+}
+
+static bool call_query(struct rf_checked *checked, struct rf_case *one)
+{
+    struct rf_slice      where = ((const struct rf_index_batch *)saved.in)->items[0].value;
+    struct rf_buf        bounds = {0};
+    struct rf_term_range range;
+    char                 why[RF_REASON_SIZE];
+    note_bytes(one, "query", (struct rf_bytes){where.data, where.size});
+    enum rf_rc rc = rf_index_call_query(checked->use, where, &bounds, &range, why).rc;
+    rf_buf_fini(&bounds);
+    if (rc == RF_BAD_INDEX_QUERY) {
+        rf_case_note(one, "The plugin rejects the query.");
+    }
+    return rc == RF_OK || rc == RF_BAD_INDEX_QUERY;
+}
+
 static bool call_check(struct rf_plugin_use *use)
 {
     struct rf_error *error = rf_guard_memory(sizeof(*error));
@@ -105,6 +146,8 @@ static bool call_succeeds(struct rf_checked *checked, struct rf_case *one)
     rf_closed_begin(memory, RF_SAVED_CALL_SIZE_MAX);
     bool succeeded = saved.operation == RF_OP_CHECK   ? call_check(checked->use)
                      : saved.operation == RF_OP_PICK  ? call_pick(checked, one)
+                     : saved.operation == RF_OP_TERMS ? call_terms(checked, one)
+                     : saved.operation == RF_OP_QUERY ? call_query(checked, one)
                      : saved.operation == RF_OP_PLACE ? call_place(checked, one)
                                                       : call_conflict(checked, one);
     rf_closed_end(memory, RF_SAVED_CALL_SIZE_MAX);
@@ -134,9 +177,10 @@ bool rf_node_case_is(const char *path)
 
 static bool has_operation(const struct rf_checked *checked, enum rf_operation operation)
 {
-    enum rf_kind kind = operation == RF_OP_PICK    ? RF_KIND_COMPACTION
-                        : operation == RF_OP_PLACE ? RF_KIND_PLACEMENT
-                                                   : RF_KIND_CONFLICT;
+    enum rf_kind kind = operation == RF_OP_PICK                                ? RF_KIND_COMPACTION
+                        : operation == RF_OP_TERMS || operation == RF_OP_QUERY ? RF_KIND_INDEX
+                        : operation == RF_OP_PLACE                             ? RF_KIND_PLACEMENT
+                                                                               : RF_KIND_CONFLICT;
     return (operation == RF_OP_CHECK || kind == checked->notes->note.kind) &&
            rf_guard_function(checked->use->ops, operation) != NULL;
 }

@@ -172,7 +172,7 @@ def installed(tmp_path_factory):
     return prefix, {**os.environ, "PATH": f"{prefix}/bin:{os.environ['PATH']}"}
 
 
-@pytest.mark.parametrize("kind", ["conflict", "compaction", "placement", "hook"])
+@pytest.mark.parametrize("kind", ["conflict", "compaction", "placement", "index", "hook"])
 def test_new_plugin_is_right(kind, installed, tmp_path):
     """What `plugin new` makes compiles without warnings, and passes the check."""
     prefix, env = installed
@@ -186,7 +186,7 @@ def test_new_plugin_is_right(kind, installed, tmp_path):
     assert "include" in flags and (prefix / "include/ringfort/json.h").exists()
 
 
-@pytest.mark.parametrize("kind", ["conflict", *(pytest.param(kind, marks=pytest.mark.slow) for kind in ("compaction", "placement", "hook"))])
+@pytest.mark.parametrize("kind", ["conflict", *(pytest.param(kind, marks=pytest.mark.slow) for kind in ("compaction", "placement", "index", "hook"))])
 def test_five_commands(kind, installed, tmp_path):
     """C10: from an installed tree in another folder, five commands lead to a table that uses a new plugin: new, two to build, check
     and dev, which prints the requests to try."""
@@ -202,7 +202,8 @@ def test_five_commands(kind, installed, tmp_path):
             shown = "".join(lines)
             tries = "".join(line for line in lines if line.startswith("  curl "))
             done = run("bash", "-c", f'eval "$(ringfort dev env)"\n{tries}ringfort plugin ls', cwd=tmp_path, env=env)
-            assert done.count('"key":"k"') == 2 and '"value":"aGVsbG8="' in done, shown + done
+            value = "Ymx1ZSBtdWc=" if kind == "index" else "aGVsbG8="  # the template's example, or "hello"
+            assert done.count('"key":"k"') == 2 and f'"value":"{value}"' in done, shown + done
             assert re.search(r"^my-own +0\.1\.0 +my-own +0 +on$", done, re.M), done
             if kind == "hook":
                 keys = pathlib.Path(re.search(r"Files of the hook on n1: (.*)", shown)[1]) / "keys"

@@ -87,6 +87,17 @@ def test_other_templates(kind, language, world, tmp_path):
         assert "the fullest node holds 3." in run(BIN / "ringfort", "plugin", "check", plugin, "region=r01", "--cases", 1, cwd=tmp_path, code=1)
 
 
+@pytest.mark.needs("c++", "rust")
+@pytest.mark.parametrize("language", ["cpp", "rust"])
+def test_index_templates(language, tmp_path):
+    """They pass the check, and give the same terms as the template in C."""
+    (tmp_path / "c").mkdir()
+    plugin = build(tmp_path, "index", "words", language)
+    report = run(BIN / "ringfort", "plugin", "check", plugin, "--against", build(tmp_path / "c", "index", "words", "c"), "--cases", 1000, cwd=tmp_path)
+    assert "examples with terms: 2; examples that are valid queries: 1" in report
+    assert language != "rust" or "1 passed" in run("cargo", "test", cwd=tmp_path, env=ENV)
+
+
 @pytest.mark.needs("c++")
 @pytest.mark.large
 def test_hook_in_cxx(tmp_path):

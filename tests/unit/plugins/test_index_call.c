@@ -1,9 +1,14 @@
 /* The calls of index plugins: batches, limits, ranges and the containment of faults. Each test runs in this process and in a helper process. */
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "base/log.h"
+#include "cli/plugin_check/check.h"
 #include "plugins/call/helpers.h"
+#include "plugins/call/saved_calls.h"
 #include "plugins/index_util.h"
 
 static struct rf_registry   *registry;
@@ -223,6 +228,35 @@ static void test_query_faults(void **)
     assert_query_fails("=a", RF_INDEX_PLUGIN_FAILED, "disabled");
 }
 
+/* The saved calls of both operations fail again in `plugin check --replay`, and succeed without the fault. */
+static void test_saved_calls_replay(void **)
+{
+    char                 dir[] = "/tmp/ringfort-index-XXXXXX", path[100];
+    struct rf_term_range range = {rf_slice_str("a"), rf_slice_str("b")};
+    glob_t               files;
+    assert_non_null(mkdtemp(dir));
+    rf_saved_calls_enable(dir);
+    assert_string_equal(TERMS((struct rf_terms_call){.first_in = &range}, "a", "!fail"),
+                        "a,;FAILED;");
+    assert_query_fails("!fail", RF_INDEX_PLUGIN_FAILED, "it was asked to");
+    rf_saved_calls_write();
+    snprintf(path, sizeof(path), "%s/" RF_SAVED_CALLS_DIR "/*", dir);
+    assert_int_equal(glob(path, 0, NULL, &files), 0);
+    assert_int_equal(files.gl_pathc, 2);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        struct rf_check_options options = {.replay = files.gl_pathv[i]};
+        (void)rf_quarantine_end(use);
+        assert_false(rf_check_plugin(rf_registry_at(registry, 0), use, &options));
+        use->options[0] = 1; /* fault: none */
+        options.has_plugin_options = true;
+        assert_true(rf_check_plugin(rf_registry_at(registry, 0), use, &options));
+        assert_int_equal(unlink(files.gl_pathv[i]), 0);
+    }
+    globfree(&files);
+    *strrchr(path, '/') = 0;
+    assert_true(rmdir(path) == 0 && rmdir(dir) == 0);
+}
+
 #define BOTH(test)                                                                                 \
     cmocka_unit_test_setup_teardown(test, load_here, unload),                                      \
     {                                                                                              \
@@ -232,10 +266,15 @@ static void test_query_faults(void **)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        BOTH(test_delivers_all_items),   BOTH(test_limits),
-        BOTH(test_first_term_in_range),  BOTH(test_fault_fails_one_item),
-        BOTH(test_third_fault_disables), BOTH(test_large_value_gets_more_time),
-        BOTH(test_ranges_are_half_open), BOTH(test_query_faults),
+        BOTH(test_delivers_all_items),
+        BOTH(test_limits),
+        BOTH(test_first_term_in_range),
+        BOTH(test_fault_fails_one_item),
+        BOTH(test_third_fault_disables),
+        BOTH(test_large_value_gets_more_time),
+        BOTH(test_ranges_are_half_open),
+        BOTH(test_query_faults),
+        cmocka_unit_test_setup_teardown(test_saved_calls_replay, load_here, unload),
     };
     signal(SIGPIPE, SIG_IGN);
     rf_guard_expect_faults();
