@@ -70,6 +70,9 @@ struct rf_list_op {
     bool
         may_degrade; /* with that: a range without such a quorum is read from the owners that are left */
     bool is_eventual; /* one owner of each range is enough */
+    /* If not empty, the operation is a round of an index query (core/query.h) with this encoded scan. Of the other fields it uses only
+     * is_eventual, and page.token as the token of the scan. */
+    struct rf_slice index_scan;
 };
 
 #define RF_NEVER_EXPIRES UINT64_MAX
@@ -113,6 +116,11 @@ static inline bool rf_op_is_stamped(const struct rf_client_op *op)
 static inline bool rf_op_lists_eventually(const struct rf_client_op *op)
 {
     return op->kind == RF_CLIENT_LIST && op->list.is_eventual;
+}
+
+static inline bool rf_op_is_query(const struct rf_client_op *op)
+{
+    return op->kind == RF_CLIENT_LIST && op->list.index_scan.size != 0;
 }
 
 static inline bool rf_op_is_conditional(const struct rf_client_op *op)
@@ -302,6 +310,7 @@ struct rf_reply {
     uint8_t    acked;           /* answers got … */
     uint8_t    needed;          /* … and needed, for problem details */
     bool       is_degraded;     /* listing: some range had fewer answers than a backup needs */
+    uint8_t gap_causes; /* a failed query: the set of enum rf_gap_cause that replicas have given */
     /* When the operation asked for it and a record was free. Valid until the machine's next step. */
     const struct rf_explain *explain;
     struct rf_row            row; /* GET found: the item. GET of a deleted or expired one, and

@@ -1,6 +1,7 @@
 #include "core/message_check.h"
 
 #include "format/completion.h"
+#include "format/index.h"
 #include "format/set.h"
 #include "store_api/store_op.h"
 
@@ -114,6 +115,8 @@ bool rf_message_check(const struct rf_message *message)
         return is_key(message->row.key);
     case RF_MSG_LIST:
         return check_list(message);
+    case RF_MSG_QUERY:
+        return rf_index_scan_decode(message->context, &(struct rf_index_scan){0});
     case RF_MSG_LIST_ACK: /* its rows are checked where they are merged */
         return message->context.size <= RF_KEY_MAX &&
                message->digest_bytes <= message->row.value.size;

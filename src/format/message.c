@@ -84,6 +84,8 @@ static void put_request(uint8_t **to, const struct rf_message *message)
         put_option(to, message->mode == RF_READ_EVENTUAL);
     } else if (message->kind == RF_MSG_HINT) {
         put(to, message->hint_target, 8);
+    } else if (message->kind == RF_MSG_QUERY) {
+        put_slice16(to, message->context);
     } else if (message->kind == RF_MSG_LIST) {
         put(to, message->partition, 4);
         put(to, message->n_partitions, 4);
@@ -143,6 +145,7 @@ static void put_fields(uint8_t **to, const struct rf_message *message)
     case RF_MSG_READ:
     case RF_MSG_HINT:
     case RF_MSG_LIST:
+    case RF_MSG_QUERY:
         put_request(to, message);
         break;
     case RF_MSG_WRITE_ACK:
@@ -418,6 +421,8 @@ static void get_request(struct rf_reader *reader, struct rf_message *message)
         message->mode = reader->rest.size != 0 && get_flag(reader) ? RF_READ_EVENTUAL : 0;
     } else if (message->kind == RF_MSG_HINT) {
         message->hint_target = rf_get_u64(reader);
+    } else if (message->kind == RF_MSG_QUERY) {
+        message->context = rf_get_slice16(reader);
     } else if (message->kind == RF_MSG_LIST) {
         message->partition = rf_get_u32(reader);
         message->n_partitions = rf_get_u32(reader);
@@ -491,6 +496,7 @@ static struct rf_result get_message(struct rf_reader *fields, struct rf_slice re
     case RF_MSG_READ:
     case RF_MSG_HINT:
     case RF_MSG_LIST:
+    case RF_MSG_QUERY:
         get_request(fields, message);
         has_row = true;
         break;

@@ -27,6 +27,8 @@ enum rf_message_kind {
     RF_MSG_LIST = 11,       /* the next rows of a partition: RF_STORE_SCAN */
     RF_MSG_LIST_ACK = 12,   /* FOUND with encoded rows in row.value, ABSENT, … */
     RF_MSG_CHANGED = 13,    /* a key was written that the receiver has read with `watched` */
+    RF_MSG_QUERY =
+        14, /* scan an index: RF_STORE_QUERY. A LIST_ACK answers, with the result in row.value */
     /* Control: body is made and read by the control machine. */
     RF_MSG_GOSSIP_SYN = 32,
     RF_MSG_GOSSIP_ACK = 33,
@@ -124,8 +126,9 @@ struct rf_message {
         digest; /* READ: a digest is enough; READ_ACK: the row is without its value. LIST, LIST_ACK: the same for summaries */
     bool
         watched; /* READ, LIST: notify the requester when the key, or one with the prefix `context`, is written next */
-    bool            sees_all, as_former_owner; /* UPDATE: see struct rf_update_op */
-    struct rf_slice context; /* UPDATE: what the client has seen; LIST: a prefix; LIST_ACK: a key */
+    bool sees_all, as_former_owner; /* UPDATE: see struct rf_update_op */
+    /* UPDATE: what the client has seen; LIST: a prefix; LIST_ACK: a key; QUERY: the scan (format/index.h) */
+    struct rf_slice context;
     /* LIST: see struct rf_scan_op. row.key: go on behind it, may be empty */
     uint32_t partition, n_partitions, max_bytes;
     uint64_t token_last;

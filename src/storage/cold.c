@@ -102,6 +102,7 @@ void rf_cold_free(struct rf_store *store, struct rf_cold_read *read)
         rf_mem_free(recall);
     }
     rf_part_scan_free(read->scan);
+    rf_part_query_free(read->query);
     rf_blob_drop(rf_store_op_blob(&read->op));
     rf_instance_read_end(&read->engine.held);
     if (read->limited_by != NULL) {
@@ -276,6 +277,16 @@ struct rf_result rf_cold_start_scan(struct rf_store *store, const struct rf_stor
     return rf_result(RF_PENDING);
 }
 
+struct rf_result rf_cold_start_query(struct rf_store *store, const struct rf_store_op *op,
+                                     struct rf_part_query *query)
+{
+    struct rf_cold_read *read = NULL;
+    RF_TRY(new_read(store, op, &read));
+    read->query = query;
+    enqueue(store, read);
+    return rf_result(RF_PENDING);
+}
+
 /* ---- Running ------------------------------------------------------------------------------ */
 
 struct rf_cold_read *rf_store_cold_begin(struct rf_store *store)
@@ -307,6 +318,10 @@ void rf_cold_read_run(struct rf_cold_read *read, uint64_t now_us)
     }
     if (read->scan != NULL) {
         rf_part_scan_run(read->scan);
+        return;
+    }
+    if (read->query != NULL) {
+        rf_part_query_run(read->query);
         return;
     }
     uint64_t deadline_us = read->op.kind == RF_STORE_READ ? read->op.as.read.deadline_us : 0;
@@ -364,6 +379,10 @@ static struct rf_result finish(struct rf_store *store, struct rf_cold_read *read
     *done = rf_store_failed(&read->op);
     if (read->scan != NULL) {
         return rf_store_finish_scan(store, read->scan, done);
+    }
+    if (read->query != NULL) {
+        rf_store_finish_query(store, read->query, done);
+        return rf_result(RF_OK);
     }
     remove_key(store, read);
     if (read->late) {

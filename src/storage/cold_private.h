@@ -49,9 +49,11 @@ struct rf_cold_read {
     struct cold_lookup   row;
     /* The lookup of the record for the operation's idempotency key. The record cannot change during the read, because only operations on the
      * same item write it, and those wait. */
-    struct cold_lookup   record;
-    struct cold_recall  *recalls;
-    struct rf_part_scan *scan; /* NULL for an operation on a single key */
+    struct cold_lookup  record;
+    struct cold_recall *recalls;
+    /* Both are NULL for an operation on a single key. */
+    struct rf_part_scan  *scan;
+    struct rf_part_query *query;
     /* The value of tables.losses.over when the read began. That counter rises when lost data becomes readable again, for example after a
      * rebuild. The result may then be outdated, so the lookup is repeated. */
     uint64_t losses_over;

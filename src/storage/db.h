@@ -259,6 +259,9 @@ void rf_store_add_engine_status(const struct rf_store *store, uint64_t table,
 
 /* ---- Secondary indexes -------------------------------------------------------------------- */
 
+/* Indexes the rows that were written since the last call, and some others. Call it at the end of each turn; it is cheap when there are none.
+ * Returns true if it should be called again at once. Thread: owner. Blocks: for the CPU time of the plugins. */
+bool rf_store_index_rows(struct rf_store *store);
 /* Adds the state of an index in this store to `sum`, which begins as zeros. Thread: owner. Blocks: no. */
 void rf_store_add_index_status(const struct rf_store *store, uint64_t table, uint64_t signature,
                                struct rf_index_status *sum);

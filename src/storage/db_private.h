@@ -10,6 +10,7 @@
 #include "storage/job/jobs.h"
 #include "storage/wal/follower.h"
 #include "storage/part/find.h"
+#include "storage/part/index_scan.h"
 #include "storage/part/scan.h"
 
 #define RF_STORE_MAGIC 0x53544f52u
@@ -326,7 +327,26 @@ RF_CHECKED struct rf_result rf_cold_start(struct rf_store *store, const struct r
 /* As rf_cold_start, for a scan, which belongs to the queue after RF_PENDING. */
 RF_CHECKED struct rf_result rf_cold_start_scan(struct rf_store *store, const struct rf_store_op *op,
                                                struct rf_part_scan *scan);
+/* The same for the scan of an index. */
+RF_CHECKED struct rf_result rf_cold_start_query(struct rf_store          *store,
+                                                const struct rf_store_op *op,
+                                                struct rf_part_query     *query);
 void                        rf_cold_fini(struct rf_store *store);
+
+/* ---- indexes.c */
+/* Gives the table other indexes, and takes a reference to them. NULL: none. */
+void rf_store_set_indexes(struct rf_store *store, struct rf_store_table *table,
+                          struct rf_index_set *indexes);
+/* Performs RF_STORE_QUERY, as rf_store_start. */
+RF_CHECKED struct rf_result rf_store_query(struct rf_store             *store,
+                                           const struct rf_store_table *table,
+                                           const struct rf_store_op    *op,
+                                           struct rf_store_done        *done);
+/* Fills in the completion of a scan that is over. */
+void rf_store_finish_query(struct rf_store *store, struct rf_part_query *query,
+                           struct rf_store_done *done);
+/* At the start: opens the index files of the partition's data files, and deletes all others. Only a lack of memory is a failure. */
+RF_CHECKED struct rf_result rf_partition_open_indexes(struct rf_db *db, uint32_t partition);
 
 /* ---- stamps.c */
 void rf_stamps_init(struct rf_store *store, struct rf_db *db);

@@ -348,6 +348,7 @@ static struct rf_result open_partition(struct rf_db *db, uint32_t partition)
         struct rf_edit edit = manifest->files[i];
         result = open_file(db, partition, &edit);
     }
+    result = rf_ok(result) ? rf_partition_open_indexes(db, partition) : result;
     if (rf_ok(result)) {
         spread_restored(db, partition);
         const struct rf_tables *tables = &rf_store_of_partition(db, partition)->tables;

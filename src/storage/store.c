@@ -80,7 +80,11 @@ struct rf_result rf_store_set_policy(struct rf_store *store, const struct rf_tab
     uint64_t cache_bytes = table->policy.row_cache_bytes;
     rf_engine_take(policy->storage);
     rf_engine_drop(table->policy.storage);
+    rf_store_set_indexes(store, table, policy->dropped ? NULL : policy->indexes);
+    struct rf_index_set *indexes = table->policy.indexes;
     table->policy = *policy;
+    table->policy.indexes = indexes;
+    table->has_policy = true;
     rf_jobs_engine_changed(&store->jobs, table);
     table->policy.row_cache_bytes = cache_bytes; /* of the cache that the table has */
     if (policy->dropped) {
@@ -96,6 +100,7 @@ void rf_store_set_layout(struct rf_store *store, uint64_t table, uint64_t layout
         return;
     }
     found->layout = layout;
+    found->layout_changes++;
     if (found->cache != NULL) {
         rf_row_cache_clear(found->cache); /* a range that comes back may have lost rows meanwhile */
     }
@@ -393,6 +398,8 @@ static struct rf_result dispatch(struct rf_store *store, struct rf_store_table *
         return rf_store_end_loss(store, op, done);
     case RF_STORE_FENCE_BALLOTS:
         return rf_store_fence_ballots(store, table, op, done);
+    case RF_STORE_QUERY:
+        return rf_store_query(store, table, op, done);
     default:
         rf_unreachable();
     }

@@ -27,6 +27,8 @@ static struct rf_blob *const *blob_field(const struct rf_store_op *op)
         return &op->as.get_marks.blob;
     case RF_STORE_RAISE_MARKS:
         return &op->as.raise_marks.blob;
+    case RF_STORE_QUERY:
+        return &op->as.query.blob;
     case RF_STORE_FORGET_MARKS:
     case RF_STORE_LIST_LOSSES:
     case RF_STORE_END_LOSS:
@@ -70,6 +72,8 @@ struct rf_blob *rf_store_done_blob(const struct rf_store_done *done)
         return done->as.get_marks.blob;
     case RF_STORE_LIST_LOSSES:
         return done->as.list_losses.blob;
+    case RF_STORE_QUERY:
+        return done->as.query.result;
     case RF_STORE_ACCEPT:
     case RF_STORE_RECALL:
     case RF_STORE_SET_RANGES:

@@ -36,6 +36,8 @@ enum rf_store_kind {
     RF_STORE_LIST_LOSSES,
     RF_STORE_END_LOSS,
     RF_STORE_FENCE_BALLOTS,
+    /* On all partitions of the store that has op.partition. */
+    RF_STORE_QUERY,
 };
 
 /* Any operation may end with FAILED or DIFFERS; the contracts below name the other statuses.
@@ -476,6 +478,24 @@ struct rf_fence_done {
     uint64_t lost_hlc;
 };
 
+/* ---- QUERY -------------------------------------------------------------------------------- */
+
+/* Scans a secondary index. The status is FOUND even if the store lacks rows or entries, because the result names those gaps. Each entry in
+ * the range that belongs to the newest version of its key is in the result, up to its reach. Other entries may be there, too.
+ *
+ * The host submits the operation to each of the first `n_stores` stores, and the core joins their completions (rf_store_op_copies). */
+struct rf_query_op {
+    struct rf_slice scan; /* encoded (format/index.h) */
+    struct rf_blob *blob;
+    uint64_t        seed;        /* of the hash that turns keys into tokens */
+    uint32_t        n_stores;    /* 1 for a key group, which only op.partition has */
+    bool            is_unfilled; /* as for a READ */
+};
+
+struct rf_query_done {
+    struct rf_blob *result; /* encoded (format/index.h) */
+};
+
 /* ---- Operations and completions ----------------------------------------------------------- */
 
 /* A payload holds at most one reference, as `blob` or in its row, and its slices point into that
@@ -502,6 +522,7 @@ struct rf_store_op {
         struct rf_forget_marks_op forget_marks;
         struct rf_end_loss_op     end_loss;
         struct rf_fence_op        fence;
+        struct rf_query_op        query;
     } as;
 };
 
@@ -523,6 +544,7 @@ struct rf_store_done {
         struct rf_get_marks_done   get_marks;
         struct rf_list_losses_done list_losses;
         struct rf_fence_done       fence;
+        struct rf_query_done       query;
     } as;
 };
 
@@ -604,8 +626,9 @@ static inline bool rf_storage_takes_values(enum rf_storage_state state)
 /* Must the store answer CANNOT_SAY, whatever it has? */
 static inline bool rf_store_op_is_unfilled(const struct rf_store_op *op)
 {
-    return op->kind == RF_STORE_READ ? op->as.read.is_unfilled
-                                     : op->kind == RF_STORE_SCAN && op->as.scan.is_unfilled;
+    return op->kind == RF_STORE_READ    ? op->as.read.is_unfilled
+           : op->kind == RF_STORE_QUERY ? op->as.query.is_unfilled
+                                        : op->kind == RF_STORE_SCAN && op->as.scan.is_unfilled;
 }
 
 /* Does the operation name its partition, not a token? */
@@ -620,6 +643,20 @@ static inline uint32_t rf_store_op_shard(const struct rf_store_op *op, uint32_t 
 {
     uint32_t of_token = (uint32_t)op->token & (n_partitions - 1);
     return (rf_store_op_of_partition(op) ? op->partition : of_token) % n_shards;
+}
+
+/* For hosts: takes the next copy of an operation that several stores perform, with its own reference. Returns false if only the operation
+ * itself is left to submit. */
+static inline bool rf_store_op_copies(struct rf_store_op *op, struct rf_store_op *ret_copy)
+{
+    if (op->kind != RF_STORE_QUERY || op->as.query.n_stores <= 1) {
+        return false;
+    }
+    *ret_copy = *op;
+    ret_copy->partition = --op->as.query.n_stores;
+    ret_copy->as.query.n_stores = 1;
+    rf_blob_take(op->as.query.blob);
+    return true;
 }
 
 /* A store is driven by its owner thread. Everything that blocks happens elsewhere (the log thread,

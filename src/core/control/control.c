@@ -260,6 +260,7 @@ static void dispatch(struct rf_control *control, const struct rf_message *messag
     case RF_MSG_UPDATE:
     case RF_MSG_UPDATE_ACK:
     case RF_MSG_LIST:
+    case RF_MSG_QUERY:
     case RF_MSG_LIST_ACK:
     case RF_MSG_CHANGED:
     case RF_MSG_READ:

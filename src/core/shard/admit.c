@@ -247,7 +247,7 @@ static const struct rf_slot_ops *ops_of(const struct rf_client_op *op, const str
     case RF_CLIENT_DELETE:
         return write_ops_of(op, table);
     case RF_CLIENT_LIST:
-        return &rf_list_ops;
+        return rf_op_is_query(op) ? &rf_query_round_ops : &rf_list_ops;
     case RF_CLIENT_RESTORE:
         return &rf_write_ops;
     }
@@ -306,6 +306,7 @@ static enum rf_rc renew(struct rf_shard *shard, struct rf_slot *slot)
     if (refused != RF_OK) {
         return refused;
     }
+    rf_slot_narrow(slot);
     rf_view_drop(slot->view);
     slot->view = rf_view_take(shard->view);
     slot->table = table;

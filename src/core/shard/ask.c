@@ -3,6 +3,7 @@
 #include "core/shard/ask.h"
 
 #include "core/hint.h"
+#include "format/index.h"
 
 static struct rf_message *send(struct rf_shard *shard, struct rf_slot *slot, uint64_t node,
                                enum rf_message_kind kind)
@@ -337,6 +338,38 @@ void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica
     message->row = after;
 }
 
+void rf_query_op_set(const struct rf_shard *shard, const struct rf_table *table,
+                     struct rf_slice scan, struct rf_blob *blob, struct rf_store_op *op)
+{
+    struct rf_index_scan decoded;
+    uint32_t n_partitions = shard->config.n_partitions, n_shards = shard->config.n_shards;
+    bool     is_valid = rf_index_scan_decode(scan, &decoded);
+    rf_assert(is_valid && op->kind == RF_STORE_QUERY);
+    op->partition = (uint32_t)decoded.token & (n_partitions - 1);
+    op->as.query =
+        (struct rf_query_op){.scan = scan,
+                             .blob = rf_blob_take(blob),
+                             .seed = shard->view->ring->seed,
+                             .n_stores = decoded.by_group || n_shards == 0 ? 1
+                                         : n_shards < n_partitions         ? n_shards
+                                                                           : n_partitions,
+                             .is_unfilled = rf_table_is_unfilled(table, shard->config.node)};
+}
+
+void rf_ask_query(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica)
+{
+    if (replica->node == shard->config.node) {
+        struct rf_store_op *op = store(shard, slot, RF_STORE_QUERY);
+        rf_query_op_set(shard, slot->table, slot->op.list.index_scan, slot->op.row.blob, op);
+        slot->as.query.n_own_stores = op->as.query.n_stores;
+        return;
+    }
+    rf_peer_asked(shard, replica);
+    struct rf_message *message = send(shard, slot, replica->node, RF_MSG_QUERY);
+    message->context = slot->op.list.index_scan;
+    message->row.blob = rf_blob_take(slot->op.row.blob);
+}
+
 struct rf_answer rf_answer_of_store(const struct rf_store_done *done)
 {
     struct rf_answer answer = {.status = done->status,
@@ -368,6 +401,12 @@ struct rf_answer rf_answer_of_store(const struct rf_store_done *done)
         answer.row.blob = done->as.scan.blob;
         answer.token = done->as.scan.last_token;
         answer.more = done->as.scan.more;
+        break;
+    case RF_STORE_QUERY:
+        answer.row.blob = done->as.query.result;
+        answer.row.value = answer.row.blob == NULL
+                               ? rf_slice(NULL, 0)
+                               : rf_slice(answer.row.blob->data, answer.row.blob->size);
         break;
     default:
         break; /* the status says it all */

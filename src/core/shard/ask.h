@@ -21,6 +21,12 @@ void rf_scan_set_keys(struct rf_scan_op *scan, struct rf_list_order order, struc
 /* For the rows of slot->op.list, up to slot->as.list.last. */
 void rf_ask_list(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                  enum rf_list_digests digests);
+/* Makes an operation of this kind, whose table, layout and tag are set, scan an index in this node's stores. Takes a reference to the blob.
+ * @param scan encoded, and valid */
+void rf_query_op_set(const struct rf_shard *shard, const struct rf_table *table,
+                     struct rf_slice scan, struct rf_blob *blob, struct rf_store_op *op);
+/* For the entries of slot->op.list.index_scan. This node's replica answers once for each of its stores. */
+void rf_ask_query(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica);
 /* About the idempotency key: RF_STORE_PREPARE, RF_STORE_ACCEPT or RF_STORE_RECALL. */
 void rf_ask_agreement(struct rf_shard *shard, struct rf_slot *slot, struct rf_replica *replica,
                       enum rf_store_kind kind);

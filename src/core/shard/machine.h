@@ -33,9 +33,11 @@ struct rf_service {
             uint64_t table, shunned;
         } list;
     };
-    uint32_t next;
-    uint16_t coordinator; /* of a listing: its member */
-    uint8_t  digests;     /* of a listing: enum rf_list_digests */
+    struct rf_blob *joined;   /* of a query: the results of the stores that have completed it */
+    uint32_t        n_stores; /* of a query: those that have not */
+    uint32_t        next;
+    uint16_t        coordinator; /* of a listing: its member */
+    uint8_t         digests;     /* of a listing: enum rf_list_digests */
 };
 
 struct rf_shard {

@@ -5,6 +5,7 @@
 #include "core/shard/ask.h"
 #include "core/shard/list_digest.h"
 #include "core/shard/requests.h"
+#include "format/index.h"
 
 #define LIST_MAX (1u << 20) /* bytes of rows for one question of a listing */
 #define LOST_US 60000000u   /* least time without a completion until an operation is lost */
@@ -38,11 +39,11 @@ static struct rf_message *answer(struct rf_shard *shard, uint64_t link, uint64_t
 
 static enum rf_message_kind ack_of(enum rf_message_kind kind)
 {
-    return kind == RF_MSG_WRITE    ? RF_MSG_WRITE_ACK
-           : kind == RF_MSG_UPDATE ? RF_MSG_UPDATE_ACK
-           : kind == RF_MSG_READ   ? RF_MSG_READ_ACK
-           : kind == RF_MSG_LIST   ? RF_MSG_LIST_ACK
-                                   : RF_MSG_HINT_ACK;
+    return kind == RF_MSG_WRITE                          ? RF_MSG_WRITE_ACK
+           : kind == RF_MSG_UPDATE                       ? RF_MSG_UPDATE_ACK
+           : kind == RF_MSG_READ                         ? RF_MSG_READ_ACK
+           : kind == RF_MSG_LIST || kind == RF_MSG_QUERY ? RF_MSG_LIST_ACK
+                                                         : RF_MSG_HINT_ACK;
 }
 
 static enum rf_store_kind kind_of(const struct rf_message *message)
@@ -50,8 +51,8 @@ static enum rf_store_kind kind_of(const struct rf_message *message)
     if (message->kind == RF_MSG_READ || message->kind == RF_MSG_LIST) {
         return message->kind == RF_MSG_READ ? RF_STORE_READ : RF_STORE_SCAN;
     }
-    if (message->kind == RF_MSG_UPDATE) {
-        return RF_STORE_UPDATE;
+    if (message->kind == RF_MSG_UPDATE || message->kind == RF_MSG_QUERY) {
+        return message->kind == RF_MSG_UPDATE ? RF_STORE_UPDATE : RF_STORE_QUERY;
     }
     return message->kind != RF_MSG_WRITE       ? RF_STORE_APPLY
            : message->mode == RF_WRITE_PREPARE ? RF_STORE_PREPARE
@@ -129,6 +130,8 @@ static void free_service(struct rf_shard *shard, struct rf_service *service)
 {
     rf_assert(service->used);
     rf_assert(shard->free_service == RF_NO_SLOT || !shard->services[shard->free_service].used);
+    rf_blob_drop(service->joined);
+    service->joined = NULL;
     service->used = false;
     service->generation++;
     service->next = shard->free_service;
@@ -345,6 +348,10 @@ static struct rf_store_op *add_op(struct rf_shard *shard, const struct rf_table 
     op->kind = kind_of(message);
     op->table = message->table;
     op->layout = message->layout;
+    if (op->kind == RF_STORE_QUERY) {
+        rf_query_op_set(shard, table, message->context, message->row.blob, op);
+        return op;
+    }
     if (op->kind == RF_STORE_SCAN) {
         op->partition = message->partition;
     } else {
@@ -422,6 +429,7 @@ static void serve(struct rf_shard *shard, const struct rf_message *message, enum
 {
     struct rf_service *service = take_service(shard, message);
     op->tag = service_id(shard, service);
+    service->n_stores = op->kind == RF_STORE_QUERY ? op->as.query.n_stores : 1;
     if (op->kind != RF_STORE_APPLY) {
         return;
     }
@@ -444,7 +452,7 @@ void rf_replica_message(struct rf_shard *shard, const struct rf_message *message
 {
     if (message->kind != RF_MSG_WRITE && message->kind != RF_MSG_UPDATE &&
         message->kind != RF_MSG_READ && message->kind != RF_MSG_HINT &&
-        message->kind != RF_MSG_LIST) {
+        message->kind != RF_MSG_LIST && message->kind != RF_MSG_QUERY) {
         return;
     }
     if (rf_message_is_late(message)) { /* after a pause, or with too much to do: nobody waits */
@@ -494,6 +502,28 @@ static void name_rows(struct rf_message *message, const struct rf_scan_done *sca
     message->row.version = (struct rf_version){1, 1};
 }
 
+/* Joins one store's result of a query with those of the others, and answers after the last one, or after a failure. */
+static void join_query(struct rf_shard *shard, struct rf_service *service,
+                       const struct rf_store_done *done)
+{
+    enum rf_store_status status = done->status;
+    struct rf_row        row = {0};
+    if (status == RF_STORE_FOUND &&
+        !rf_index_results_add(&service->joined, rf_answer_of_store(done).row.value, true)) {
+        status = RF_STORE_FAILED;
+    }
+    if (status == RF_STORE_FOUND && --service->n_stores != 0) {
+        return;
+    }
+    if (status == RF_STORE_FOUND) {
+        row.blob = service->joined;
+        row.value = rf_slice(row.blob->data, row.blob->size);
+    }
+    name_rows(answer(shard, service->link, service->request_id, RF_MSG_LIST_ACK, status, &row),
+              &(struct rf_scan_done){0});
+    free_service(shard, service);
+}
+
 void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
 {
     uint32_t index = rf_id_unpack(done->tag).index;
@@ -501,6 +531,10 @@ void rf_replica_stored(struct rf_shard *shard, const struct rf_store_done *done)
     struct rf_service *service = &shard->services[index];
     if (!service->used || service_id(shard, service) != done->tag) {
         return; /* it counted as lost */
+    }
+    if (service->kind == RF_MSG_QUERY) {
+        join_query(shard, service, done);
+        return;
     }
     struct rf_store_done digest;
     if (service->digest && done->kind == RF_STORE_READ && done->status == RF_STORE_FOUND &&

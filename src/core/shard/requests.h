@@ -22,6 +22,8 @@ extern const struct rf_slot_ops rf_read_one_ops;    /* eventual */
 extern const struct rf_slot_ops rf_read_quorum_ops; /* strong */
 extern const struct rf_slot_ops rf_list_ops;        /* a page of a listing */
 
+extern const struct rf_slot_ops rf_query_round_ops;
+
 /* --- stamp.c */
 /* This node's wall clock, as of now. */
 enum rf_clock_state rf_shard_clock(const struct rf_shard *shard);

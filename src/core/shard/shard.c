@@ -77,6 +77,9 @@ void rf_shard_free(struct rf_shard *shard)
     rf_explains_fini(&shard->explains);
     rf_view_drop(shard->view);
     rf_blob_drop(shard->ceiling_key);
+    for (uint32_t i = 0; shard->services != NULL && i < shard->config.max_replica_ops; i++) {
+        rf_blob_drop(shard->services[i].joined);
+    }
     rf_mem_free(shard->services);
     rf_mem_free(shard->timers.heap);
     shard->magic = 0;

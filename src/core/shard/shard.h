@@ -17,6 +17,7 @@ struct rf_shard_config {
     uint8_t  shard;           /* 0 … 253 */
     uint32_t max_requests;    /* coordinated at a time, 1 … 65,536; more get RF_OVERLOADED */
     uint32_t n_partitions;    /* of the node's store */
+    uint32_t n_shards;        /* of the node; 0: one */
     uint32_t max_replica_ops; /* served for peers at a time, 1 … 65,536 */
     uint32_t max_members;     /* of any view; 0: RF_MEMBERS_MAX */
     uint32_t max_explains;    /* requests that are explained at a time; 0: RF_EXPLAINS_MAX */

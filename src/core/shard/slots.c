@@ -49,6 +49,15 @@ bool rf_slots_init(struct rf_slots *slots, uint32_t max)
     return slots->list != NULL;
 }
 
+void rf_slot_narrow(struct rf_slot *slot)
+{
+    if (slot->replicas != slot->few) {
+        rf_mem_free(slot->replicas);
+        slot->replicas = slot->few;
+        slot->n = 0;
+    }
+}
+
 static void drop_references(struct rf_slot *slot)
 {
     rf_blob_drop(slot->op.row.blob);
@@ -59,11 +68,7 @@ static void drop_references(struct rf_slot *slot)
         rf_blob_drop(slot->replicas[r].row.blob);
         slot->replicas[r].row.blob = NULL;
     }
-    if (slot->replicas != slot->few) {
-        rf_mem_free(slot->replicas);
-        slot->replicas = slot->few;
-        slot->n = 0;
-    }
+    rf_slot_narrow(slot);
     rf_view_drop(slot->view);
     slot->view = NULL;
 }
@@ -246,6 +251,7 @@ void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
     uint32_t group = slot->acks.in[0] >= slot->needed.in[0] && slot->size.in[1] != 0;
     rf_assert(slot->state != RF_SLOT_FREE && slot->state != RF_SLOT_ANSWERED);
     rf_assert(rc != RF_OK || row != NULL);
+    bool lists = slot->op.kind == RF_CLIENT_LIST && !rf_op_is_query(&slot->op);
     if (slot->waits_since_us != shard->now.mono_us) {
         charge_timeout(shard, slot);
     }
@@ -262,9 +268,10 @@ void rf_slot_reply(struct rf_shard *shard, struct rf_slot *slot, enum rf_rc rc,
         .needed = slot->needed.in[group],
         .dot = slot->dot,
         .waits = slot->waits,
-        .is_degraded = slot->op.kind == RF_CLIENT_LIST && slot->as.list.is_degraded,
-        .next = slot->op.kind != RF_CLIENT_LIST ? 0 : slot->as.list.next,
-        .end = slot->op.kind != RF_CLIENT_LIST ? RF_PAGE_WINDOW : slot->as.list.end,
+        .is_degraded = lists && slot->as.list.is_degraded,
+        .next = lists ? slot->as.list.next : 0,
+        .end = lists ? slot->as.list.end : RF_PAGE_WINDOW,
+        .gap_causes = rf_op_is_query(&slot->op) ? slot->as.query.causes : 0,
         .explain = slot->explain == NULL ? NULL : rf_explain_reply(shard, slot, rc),
     };
     if (rc != RF_OK && (slot->op.kind == RF_CLIENT_LIST || slot->op.kind == RF_CLIENT_RESTORE)) {

@@ -155,6 +155,17 @@ struct rf_list {
     bool             is_degraded; /* for struct rf_reply */
 };
 
+/* A round of an index query; query_round.c. */
+struct rf_query_round {
+    uint32_t position;     /* the positions of the ring before it have their quorum of answers */
+    uint32_t n_own_stores; /* whose completions are still to come */
+    uint32_t n_complete;   /* replicas that have answered without a gap */
+    uint32_t n_owners;     /* replicas that could be asked at all */
+    uint8_t  causes;       /* of gaps */
+    bool     asks_all;
+    bool     by_group, reverse; /* as in the scan */
+};
+
 enum rf_round { RF_ROUND_PREPARING, RF_ROUND_ACCEPTING, RF_ROUND_RESTING };
 
 /* A write with an idempotency key, until its version is agreed upon; keyed.c. */
@@ -216,10 +227,11 @@ struct rf_slot {
     uint8_t
         tries; /* earlier stamps that replicas were asked to store; in keyed.c: failed tries to agree; in stamped.c: fences */
     union {
-        struct rf_write  write;
-        struct rf_keyed  keyed;
-        struct rf_update update;
-        struct rf_list   list;
+        struct rf_write       write;
+        struct rf_keyed       keyed;
+        struct rf_update      update;
+        struct rf_list        list;
+        struct rf_query_round query;
     } as;
 
     /* Tables with siblings */
@@ -348,6 +360,8 @@ uint8_t rf_slot_owner_groups(const struct rf_slot *slot, uint64_t node);
 void rf_slot_pass_over_left(struct rf_slot *slot);
 /* Joins a row with slot->joined. False: it is damaged, or there is no memory. */
 bool rf_slot_join(struct rf_slot *slot, const struct rf_row *row);
+/* Forgets the replicas of a slot that has one for each member. */
+void rf_slot_narrow(struct rf_slot *slot);
 /* Is any replica in this state? */
 bool rf_slot_has(const struct rf_slot *slot, enum rf_replica_state state);
 /* Has every replica that is not down refused for lack of room? Gossip tells of full disks in advance, but not of full storage engines. */

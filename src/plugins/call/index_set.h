@@ -67,4 +67,14 @@ static inline const struct rf_table_index *rf_index_set_find(const struct rf_ind
     return NULL;
 }
 
+/* Has the set an index whose plugin this node cannot load? `set` may be NULL. */
+static inline bool rf_index_set_lacks_plugin(const struct rf_index_set *set)
+{
+    bool lacks = false;
+    for (uint32_t i = 0; set != NULL && i < set->n; i++) {
+        lacks = lacks || set->list[i].plugin == NULL;
+    }
+    return lacks;
+}
+
 #endif

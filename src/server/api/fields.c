@@ -83,6 +83,13 @@ static const struct rf_field fields[] = {
     {"reverse", YES_NO,
      "`true` returns the keys in descending order. Like `start`, it works only within one key group."},
     {"values", YES_NO, "`true` includes the values."},
+    {"where", "{\"type\":\"object\",\"additionalProperties\":true}",
+     "The conditions, which the index's plugin interprets. For `index-json`: a value for each of the first fields, and for the "
+     "next one optionally `gt`, `gte`, `lt`, `lte` or `prefix`, as in `{\"/status\":\"open\",\"/total\":{\"gte\":100}}`. "
+     "Default: all items in the index."},
+    {"group", SOME_TEXT,
+     "For an index with `scope: group`, which requires it: the key group (partition key), such as `ann/`."},
+    {"group_b64", TEXT, "Alternative to `group`: the key group in base64."},
     {"operations",
      "{\"type\":\"array\",\"minItems\":1,\"maxItems\":1000,\"items\":{\"anyOf\":[{\"$ref\":\"#/components/schemas/Operation\"},{\"type\":\"object\"}]}}",
      "The operations. The batch's `table` and `consistency` are the defaults for "
@@ -169,6 +176,13 @@ static const struct {
     {"ttl:update",
      {"ttl", SECONDS,
       "Time to live (TTL): seconds until the item expires, or a duration such as `1h30m`. Default: the item keeps its expiry."}},
+    {"cursor:query",
+     {"cursor", TEXT,
+      "Pagination cursor from the previous page. Send it with the same `where`, `group` and `reverse`."}},
+    {"reverse:query", {"reverse", YES_NO, "`true` returns the items in descending order."}},
+    {"consistency:query",
+     {"consistency", "{\"type\":\"string\",\"enum\":[\"eventual\",\"strong\"]}",
+      "Consistency level. `eventual` needs only one replica of each key, and may miss recent writes. Default: `strong`."}},
     {"cursor:feed",
      {"cursor", TEXT,
       "The `cursor` from the previous response. Without it, the feed starts with a full listing of the table."}},

@@ -38,6 +38,15 @@ static const uint8_t update_errors[] = {OF_ITEMS,
                                         RF_DATA_CORRUPT,
                                         0};
 static const uint8_t list_errors[] = {OF_ITEMS, RF_NOT_ACCEPTABLE, RF_DATA_CORRUPT, 0};
+static const uint8_t query_errors[] = {OF_ITEMS,
+                                       RF_BAD_JSON,
+                                       RF_UNSUPPORTED_MEDIA,
+                                       RF_DATA_CORRUPT,
+                                       RF_BAD_INDEX_QUERY,
+                                       RF_INDEX_NOT_FOUND,
+                                       RF_INDEX_BUILDING,
+                                       RF_INDEX_PLUGIN_FAILED,
+                                       0};
 static const uint8_t feed_errors[] = {
     OF_ITEMS,        RF_BAD_JSON,       RF_NOT_ACCEPTABLE, RF_UNSUPPORTED_MEDIA,
     RF_DATA_CORRUPT, RF_CHANGE_LOG_OFF, RF_LOG_TOO_SHORT,  0};
@@ -221,6 +230,18 @@ static const struct rf_route list[] = {
      .answer = "{\"items\":[{\"key\":\"user:123\",\"timestamp\":1713400000000," VERSION
                "}],\"cursor\":\"0403a1b2c3d4e5f60718\"}",
      .errors = list_errors},
+    {RF_HTTP_POST, "/api/v1/tables/{table}/indexes/{index}/query", RF_RIGHT_ITEMS, RF_CLASS_ITEM,
+     JSON, rf_api_index_query, .id = "queryIndex", .shape = "QueryPage",
+     .summary = "Query a secondary index, with pagination",
+     .text =
+         "Like DynamoDB's `Query` on a secondary index, but strongly consistent by default. Items are sorted by the indexed "
+         "fields, and then by key. While more items may remain, the response has a `cursor`: send it with the same query to get "
+         "the next page. A page may have fewer items than `limit`, or none, and pages are not a snapshot.",
+     .body = "where limit cursor:query reverse:query values group group_b64 consistency:query",
+     .example = "{\"where\":{\"/status\":\"open\"},\"limit\":20}",
+     .answer = "{\"items\":[{\"key\":\"order:123\",\"timestamp\":1713400000000," VERSION
+               "}],\"cursor\":\"AZ8qT3wBb3BlbgAB\"}",
+     .errors = query_errors, .only_reads = true},
     {RF_HTTP_POST, "/api/v1/tables/{table}/changes", RF_RIGHT_ITEMS, RF_CLASS_ROWS, NULL,
      rf_api_changes, .id = "readChanges", .shape = "ChangePage",
      .summary = "Read a table's change feed (change data capture, CDC)",

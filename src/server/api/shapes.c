@@ -34,6 +34,8 @@ static const struct shape {
      "An item in a listing. If values were not requested, `siblings` is the number of values."},
     {"ItemPage", "items!:[ListedItem] ordered:bool cursor version warning",
      "A page of a listing. The last one has no `cursor`."},
+    {"QueryPage", "items!:[ListedItem] cursor",
+     "A page of an index query. The last one has no `cursor`."},
     {"ChangePage",
      "changes!:[FeedLine] cursor! time!:int in_listing!:bool caught_up!:bool stalled:bool source! warning",
      "A page of a change feed. All changes before `time` have been delivered; with `caught_up`, "

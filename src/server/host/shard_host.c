@@ -220,7 +220,7 @@ static void end_turn(void *user)
         }
         step_machine(host);
     }
-    if (host->queue.n != 0) {
+    if (rf_store_index_rows(host->store) || host->queue.n != 0) {
         rf_thread_wake_at(&host->base, 0); /* sockets must have their turn, too */
     }
     if (host->peers.greeted != rf_shard_view(host->shard)) {
@@ -330,6 +330,7 @@ static struct rf_result make_machine(struct rf_shard_host *host)
         .shard = (uint8_t)host->base.number,
         .max_requests = (uint32_t)server->config.limits.max_requests,
         .n_partitions = rf_db_n_partitions(server->db),
+        .n_shards = server->n_shards,
         .max_replica_ops = (uint32_t)server->config.limits.max_requests,
         .request_timeout_us = (uint64_t)server->config.limits.request_timeout_ms * 1000,
         .max_ahead_ms = (uint64_t)server->config.clock.max_ahead_ms,

@@ -29,6 +29,7 @@ static const struct {
     [RF_AUDIT_UPDATE] = {"update", RF_MAY_WRITE, .reads = true,
                          .writes = true}, /* also a read: it returns the value */
     [RF_AUDIT_LIST] = {"list", RF_MAY_READ, .reads = true},
+    [RF_AUDIT_QUERY] = {"query", RF_MAY_READ, .reads = true},
     [RF_AUDIT_CHANGES] = {"changes", RF_MAY_READ, .reads = true},
     [RF_AUDIT_LOG] = {"log", RF_MAY_READ, .reads = true},
     [RF_AUDIT_STATS] = {"stats", RF_MAY_READ, .reads = true},

@@ -15,6 +15,7 @@ enum rf_audit_op {
     RF_AUDIT_DELETE,
     RF_AUDIT_UPDATE,
     RF_AUDIT_LIST,
+    RF_AUDIT_QUERY,
     RF_AUDIT_CHANGES,
     RF_AUDIT_LOG,
     RF_AUDIT_STATS,

@@ -142,7 +142,10 @@ static bool must_wait(const struct rf_item_op *op)
     const struct rf_exchange *before = op->exchange->conn->first;
     bool                      in_order = op->exchange->conn->protocol->in_order;
     if (op->client.kind == RF_CLIENT_LIST) { /* a listing conflicts with a write to any item */
-        return (in_order && before != op->exchange) || !read_fits(op);
+        /* The round of a query brings no values, so any number of them may run. */
+        return (in_order && before != op->exchange) ||
+               (rf_op_is_query(&op->client) ? unread(op->exchange->conn) > RF_HOLD_MAX
+                                            : !read_fits(op));
     }
     if ((only_reads(op) || op->is_update) && !read_fits(op)) {
         return true;

@@ -610,7 +610,8 @@ static struct rf_result dispatch(struct rf_model_store *store, const struct rf_s
         done->status = RF_STORE_ABSENT;
         return rf_result(RF_OK);
     case RF_STORE_END_LOSS:
-        return rf_result(RF_OK); /* FAILED: the model loses nothing, and keeps no losses */
+    case RF_STORE_QUERY:
+        return rf_result(RF_OK); /* FAILED: the model keeps no losses, and has no indexes */
     case RF_STORE_FENCE_BALLOTS:
         return fence_ballots(store, op, done);
     default:

@@ -454,6 +454,11 @@ uint64_t rf_sst_index_bytes(const struct rf_sst *sst)
     return sst->index_bytes;
 }
 
+void rf_sst_allow_long_keys(struct rf_sst *sst)
+{
+    sst->has_long_keys = true;
+}
+
 uint64_t rf_sst_largest_block(const struct rf_sst *sst)
 {
     return sst->largest_block;

@@ -84,6 +84,7 @@ struct rf_sst {
     uint64_t                  index_bytes, largest_block; /* computed once, when it is opened */
     struct rf_cached_file     file;
     struct rf_sst_info        info;
+    bool                      has_long_keys;
     atomic_bool               filter_damaged;
     _Atomic(struct rf_sst_given_up *) given_up; /* only the owning thread adds to the list */
 };

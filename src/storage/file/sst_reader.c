@@ -47,6 +47,7 @@ static struct rf_result take_rows(const struct rf_sst *sst, struct rf_sst_block 
     RF_TRY(rf_sst_rows_open(payload, raw_size, block->at.first_token, sst->info.token_seed,
                             &block->rows));
     size_t directory = block->rows.directory_size;
+    block->rows.key_max = sst->has_long_keys ? RF_SST_KEY_MAX : RF_ROW_KEY_MAX;
     block->packed = rf_slice(payload.data + directory, payload.size - directory);
     block->codec = is_packed ? codec_of(sst) : RF_SST_NONE;
     block->body = is_packed ? rf_slice(NULL, 0) : block->packed;

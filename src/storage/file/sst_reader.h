@@ -35,6 +35,8 @@ uint64_t rf_sst_max_hlc(const struct rf_sst *sst);
 size_t   rf_sst_memory(const struct rf_sst *sst); /* bytes that it holds while it is open */
 /* Bytes that all its indexes and filters would take in the block cache. */
 uint64_t rf_sst_index_bytes(const struct rf_sst *sst);
+/* It is an index file, whose keys may have RF_SST_KEY_MAX bytes. Call it before the first read. */
+void rf_sst_allow_long_keys(struct rf_sst *sst);
 /* Lets the cache close the file's descriptor between reads. The file must keep its name until rf_sst_close. */
 void rf_sst_share_descriptor(struct rf_sst *sst, struct rf_open_files *cache);
 /* Estimates the raw size of the largest data block, from the largest section and the file's compression ratio. */

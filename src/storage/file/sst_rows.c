@@ -61,7 +61,7 @@ struct rf_result rf_sst_rows_add(struct rf_sst_rows_builder *builder, uint64_t t
                                  const struct rf_row *row)
 {
     rf_assert(builder->n < RF_SST_ROWS_MAX);
-    rf_assert(row->key.size >= 1 && row->key.size <= RF_ROW_KEY_MAX);
+    rf_assert(row->key.size >= 1 && row->key.size <= RF_SST_KEY_MAX);
     rf_assert(builder->body.size + row->key.size + row->value.size <= UINT32_MAX);
     struct rf_buf *body = &builder->body;
     uint32_t       n = builder->n;
@@ -298,7 +298,7 @@ struct rf_result rf_sst_rows_get(const struct rf_sst_rows *rows, struct rf_slice
     uint64_t writer = field(rows, WRITERS, number);
     uint64_t flags = field(rows, FLAGS, number);
     uint64_t hlc = rows->hlc + field(rows, HLCS, number);
-    if (start > end || end > body.size || key_size == 0 || key_size > RF_ROW_KEY_MAX ||
+    if (start > end || end > body.size || key_size == 0 || key_size > rows->key_max ||
         key_size > end - start || end - start - key_size > RF_VALUE_MAX || hlc == 0 ||
         writer >= rows->n_writers || flags > (RF_ROW_TOMBSTONE | RF_ROW_MARKER | RF_ROW_SET) ||
         (flags != 0 && flags < RF_ROW_SET && end - start != key_size) ||

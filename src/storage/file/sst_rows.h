@@ -13,6 +13,7 @@
 #include "format/row.h"
 
 #define RF_SST_ROWS_MAX 255u /* rows in a block, and so different writers */
+#define RF_SST_KEY_MAX 4096u /* bytes; only index files have keys above RF_ROW_KEY_MAX */
 #define RF_SST_COLUMNS 7u
 #define RF_SST_ROWS_SLACK 8u /* readable bytes that a view needs behind its directory */
 
@@ -56,6 +57,7 @@ struct rf_sst_rows {
     uint32_t             n;
     uint32_t             token_shift;
     bool                 hashed;
+    uint16_t             key_max; /* a longer key counts as corrupt; set by the caller of `open` */
     size_t               directory_size;
     size_t               body_size; /* raw */
     uint64_t             token_seed;

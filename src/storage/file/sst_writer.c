@@ -99,7 +99,7 @@ static struct rf_result push_out(struct rf_sst_writer *writer, size_t unit)
         return rf_result(RF_OK);
     }
     RF_TRY(writer->fs.ops->pwrite(writer->fs.context, writer->file, bytes, writer->written));
-    if (unit == WRITE_SIZE) { /* else the file is synced next */
+    if (unit == WRITE_SIZE && !writer->options.is_temporary) { /* else the file is synced next */
         RF_TRY(writer->fs.ops->push_out(writer->fs.context, writer->file, writer->written,
                                         bytes.size));
     }
@@ -194,11 +194,12 @@ static struct rf_result put_bloom(struct rf_sst_writer *writer)
 {
     uint64_t n = writer->hashes.size / 8;
     size_t   size = rf_bloom_size(n, writer->options.bloom_bits_per_key);
-    uint8_t *bits = rf_mem_alloc(size);
+    uint8_t *bits = writer->hashes.failed ? NULL : rf_mem_alloc(size);
     if (bits == NULL) {
         return rf_result(RF_NO_MEMORY);
     }
-    rf_assert(n == writer->section_rows || writer->options.grouped);
+    rf_assert(n == writer->section_rows || writer->options.grouped ||
+              writer->options.filters_prefixes);
     for (uint64_t i = 0; i < n; i++) {
         rf_bloom_add(bits, size, rf_load_le(writer->hashes.data + 8 * i, 8));
     }
@@ -389,7 +390,9 @@ struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
     if (writer->rows.n == 1) {
         writer->block_first = token;
     }
-    add_to_filter(writer, token, row->key);
+    if (!writer->options.filters_prefixes) {
+        add_to_filter(writer, token, row->key);
+    }
     if (shares || writer->options.grouped) {
         add_to_group(writer, token, row);
     }
@@ -401,6 +404,12 @@ struct rf_result rf_sst_writer_add(struct rf_sst_writer *writer, uint64_t token,
     *newest = max_of(*newest, row->version.hlc);
     count_row(&writer->info, token, row);
     return rf_result(RF_OK);
+}
+
+void rf_sst_writer_add_prefix(struct rf_sst_writer *writer, uint64_t token, struct rf_slice prefix)
+{
+    rf_assert(writer->options.filters_prefixes && token == writer->last_token);
+    add_to_filter(writer, token, prefix); /* the next row, or the end, reports a lack of memory */
 }
 
 uint64_t rf_sst_writer_bytes(const struct rf_sst_writer *writer)
@@ -461,7 +470,9 @@ struct rf_result rf_sst_writer_finish(struct rf_sst_writer *writer, struct rf_ss
         return rf_result(RF_NO_MEMORY);
     }
     RF_TRY(push_out(writer, 1));
-    RF_TRY(writer->fs.ops->sync(writer->fs.context, writer->file));
+    if (!writer->options.is_temporary) {
+        RF_TRY(writer->fs.ops->sync(writer->fs.context, writer->file));
+    }
     rf_assert(writer->written == writer->info.file_size);
     *ret_info = writer->info;
     return rf_result(RF_OK);

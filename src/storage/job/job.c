@@ -117,8 +117,9 @@ bool rf_job_step(struct rf_job *job)
 
 bool rf_job_is_merge(const struct rf_job *job)
 {
-    return job->ops == &rf_sweep_ops || (job->ops == &rf_merge_ops && !job->as.rewrite.pick.drop &&
-                                         job->as.rewrite.phase != RF_REWRITE_COMMIT);
+    return job->ops == &rf_sweep_ops || job->ops == &rf_index_build_ops ||
+           (job->ops == &rf_merge_ops && !job->as.rewrite.pick.drop &&
+            job->as.rewrite.phase != RF_REWRITE_COMMIT);
 }
 
 unsigned rf_job_goals(const struct rf_job *job)
@@ -135,6 +136,7 @@ unsigned rf_job_goals(const struct rf_job *job)
 uint64_t rf_job_bytes(const struct rf_job *job)
 {
     return job->engine != NULL                 ? job->engine->bytes
+           : job->ops == &rf_index_build_ops   ? job->as.index.bytes
            : job->ops->step == rf_rewrite_step ? job->as.rewrite.bytes
                                                : 0;
 }
@@ -159,8 +161,8 @@ struct rf_job *rf_jobs_begin(struct rf_jobs *jobs)
     static struct rf_job *(*const kinds[])(struct rf_jobs *jobs) = {
         rf_record_begin,       rf_retry_begin, rf_instance_record_begin,
         rf_merge_commit_begin, rf_flush_begin, rf_snapshot_begin,
-        rf_trim_begin,         rf_merge_begin, rf_garbage_begin,
-        rf_scrub_begin,
+        rf_trim_begin,         rf_merge_begin, rf_index_job_begin,
+        rf_garbage_begin,      rf_scrub_begin,
     };
     struct rf_job *job = NULL;
     rf_assert(jobs->tables->place == jobs->place);

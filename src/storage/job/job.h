@@ -131,6 +131,21 @@ struct rf_instance_job {
     struct rf_damage    loss; /* id 0: none */
 };
 
+/* An index file of a data file is built or deleted. */
+struct rf_index_job {
+    struct rf_data_file         *file; /* one reference */
+    struct rf_index_name         removed;
+    struct rf_index_set         *set; /* one reference */
+    const struct rf_table_index *index;
+    struct rf_key_groups         groups;
+    struct rf_damage            *lost; /* a copy of the part's */
+    uint32_t                     n_lost;
+    struct rf_merge_rows         merge;
+    struct rf_index_builder     *builder;
+    struct rf_index_file        *built;
+    uint64_t                     bytes; /* of rows handled so far */
+};
+
 struct rf_job {
     const struct rf_job_ops *ops;
     bool                     done;
@@ -152,6 +167,7 @@ struct rf_job {
         struct rf_scrub        scrub;
         struct rf_snapshot_job snapshot;
         struct rf_instance_job instance;
+        struct rf_index_job    index;
     } as;
 };
 
@@ -176,6 +192,10 @@ struct rf_job *rf_retry_begin(struct rf_jobs *jobs);
 struct rf_job *rf_scrub_begin(struct rf_jobs *jobs);
 struct rf_job *rf_snapshot_begin(struct rf_jobs *jobs);
 struct rf_job *rf_instance_record_begin(struct rf_jobs *jobs);
+struct rf_job *rf_index_job_begin(struct rf_jobs *jobs);
+
+/* ---- index_job.c */
+extern const struct rf_job_ops rf_index_build_ops;
 
 /* ---- flush.c */
 /* Does the part want a flush that nothing holds up? */
@@ -197,6 +217,9 @@ void rf_merge_update_score(struct rf_jobs *jobs, struct rf_part *part);
 /* ---- trim.c */
 /* The file is to be deleted. */
 void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uint64_t file);
+/* The same for the index files of a data file. */
+void rf_trim_add_indexes(struct rf_jobs *jobs, const struct rf_partition *partition,
+                         const struct rf_data_file *file);
 /* The same for a file that has left its part, once nobody reads it: a reader may have to open it again. Takes the part's reference. */
 void rf_trim_retire(struct rf_jobs *jobs, struct rf_data_file *file);
 

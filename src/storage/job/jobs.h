@@ -18,6 +18,7 @@
 struct rf_garbage {
     const struct rf_partition *partition;
     uint64_t                   file;
+    uint64_t signature, build; /* of an index file of `file`; signature 0: the data file itself */
 };
 
 struct rf_jobs {
@@ -81,6 +82,11 @@ struct rf_jobs {
         uint64_t at_ms;
         bool     running;
     } scrub;
+    struct {
+        bool     used; /* a table of the store has, or had, secondary indexes */
+        bool     due, running;
+        uint64_t look_at_ms; /* for work that had to wait */
+    } index;
     struct rf_snapshot_part snapshot;
     struct {
         bool     used;       /* a table of the store has, or had, a storage engine */
@@ -131,6 +137,12 @@ void rf_jobs_keep_old_log(struct rf_jobs *jobs);
  * yet, so the file gets the usual filter and compression.
  * NULL: there is none that is worth it, or no memory. */
 struct rf_job *rf_jobs_flush_largest(struct rf_jobs *jobs, const struct rf_partition *partition);
+
+/* ---- index_job.c: secondary indexes */
+/* The table has indexes, in its policy or on the disk, and they may need work. */
+void rf_jobs_indexes_changed(struct rf_jobs *jobs, struct rf_store_table *table);
+/* Counts and logs an index file that cannot be used. */
+void rf_index_note_corrupt(struct rf_part *part, struct rf_index_name name);
 
 /* ---- engine/: storage engines */
 /* The table has a new policy, or its parts have got instances at the start. */

@@ -52,6 +52,7 @@ void rf_merge_update_score(struct rf_jobs *jobs, struct rf_part *part)
 void rf_jobs_files_changed(struct rf_jobs *jobs, struct rf_part *part)
 {
     const struct rf_part_work *work = &part->work;
+    jobs->index.due = jobs->index.due || part->table->has_had_indexes;
     if (part->n_files == 0 && work->score == 0 && !work->major && work->unfinished_bytes == 0) {
         return; /* there is nothing to merge, and the search for a merge passes all parts */
     }
@@ -227,6 +228,19 @@ static bool may_commit(const struct rf_part *part)
            (part->work.hold == RF_HOLD_NONE || part->work.hold == RF_HOLD_COPY);
 }
 
+/* Has the table got an index since the job began? Its outputs would make a built index incomplete again. */
+static bool lacks_index(const struct rf_job *job)
+{
+    const struct rf_index_set *set = job->part->table->policy.indexes;
+    bool                       lacks = false;
+    for (uint32_t i = 0; set != NULL && i < set->n; i++) {
+        lacks = lacks ||
+                (set->list[i].signature != 0 && rf_index_set_find(job->as.rewrite.outputs.indexes,
+                                                                  set->list[i].signature) == NULL);
+    }
+    return lacks;
+}
+
 /* Has a loss or another commit made the job's decisions unsafe while it wrote? A new loss needs the dead rows that it has left out. */
 static bool is_outdated(const struct rf_job *job)
 {
@@ -250,7 +264,7 @@ struct rf_job *rf_merge_commit_begin(struct rf_jobs *jobs)
         job->done = false;
         job->as.rewrite.phase = RF_REWRITE_COMMIT;
         rf_job_hold(job);
-        if (!is_outdated(job) && rf_rewrite_prepare_commit(job)) {
+        if (!is_outdated(job) && !lacks_index(job) && rf_rewrite_prepare_commit(job)) {
             return job;
         }
         (void)rf_jobs_end(jobs, job).rc; /* it is given up */

@@ -19,6 +19,10 @@ bool rf_outputs_init(struct rf_outputs *outputs, const struct rf_home *home,
 void rf_outputs_fini(struct rf_outputs *outputs)
 {
     rf_sst_writer_free(outputs->writer);
+    for (uint32_t i = 0; i < RF_INDEXES_MAX; i++) {
+        rf_index_builder_free(outputs->builders[i]);
+    }
+    rf_index_set_drop(outputs->indexes);
     while (outputs->n != 0) {
         rf_data_file_drop(outputs->files[--outputs->n]);
     }
@@ -29,11 +33,52 @@ void rf_outputs_discard(struct rf_outputs *outputs, struct rf_jobs *jobs)
 {
     while (outputs->n != 0) {
         rf_trim_add(jobs, outputs->partition, outputs->files[--outputs->n]->number);
+        rf_trim_add_indexes(jobs, outputs->partition, outputs->files[outputs->n]);
         rf_data_file_drop(outputs->files[outputs->n]);
     }
     if (outputs->writing != 0) {
         rf_trim_add(jobs, outputs->partition, outputs->writing);
     }
+}
+
+static void begin_indexes(struct rf_outputs *outputs)
+{
+    const struct rf_index_set *set = outputs->indexes;
+    for (uint32_t i = 0; set != NULL && i < set->n; i++) {
+        /* Indexes with the same signature share their files. */
+        if (rf_index_set_find(set, set->list[i].signature) == &set->list[i]) {
+            outputs->builders[i] = rf_index_builder_new(
+                &(struct rf_index_task){.home = outputs->home,
+                                        .space = outputs->space,
+                                        .manifest = &outputs->partition->manifest,
+                                        .table = outputs->policy->id,
+                                        .file = outputs->writing,
+                                        .index = &set->list[i],
+                                        .groups = outputs->policy->groups,
+                                        .n_builders = set->n});
+        }
+    }
+}
+
+void rf_outputs_give_up_indexes(struct rf_outputs *outputs)
+{
+    for (uint32_t i = 0; i < RF_INDEXES_MAX; i++) {
+        rf_index_builder_discard(outputs->builders[i]);
+        outputs->builders[i] = NULL;
+    }
+}
+
+/* The index files are complete before the job commits. Replicas compact at about the same time, and would otherwise all lack them at once. */
+static void finish_indexes(struct rf_outputs *outputs, struct rf_data_file *file)
+{
+    for (uint32_t i = 0; i < RF_INDEXES_MAX; i++) {
+        struct rf_index_file *index = NULL;
+        if (outputs->builders[i] != NULL &&
+            rf_ok(rf_index_builder_finish(outputs->builders[i], file->sst, &index))) {
+            rf_data_file_add_index(file, index);
+        }
+    }
+    rf_outputs_give_up_indexes(outputs);
 }
 
 static struct rf_result begin_file(struct rf_outputs *outputs)
@@ -62,6 +107,7 @@ static struct rf_result begin_file(struct rf_outputs *outputs)
         .grouped = rf_has_groups(&policy->groups),
         .uncached = outputs->uncached};
     rf_manifest_sst_path(manifest, options.file, path);
+    begin_indexes(outputs);
     return rf_sst_writer_new(outputs->home->config.fs, path, &options, &outputs->writer);
 }
 
@@ -83,6 +129,7 @@ struct rf_result rf_outputs_finish(struct rf_outputs *outputs)
         return rf_result(RF_NO_MEMORY);
     }
     rf_sst_share_descriptor(sst, outputs->home->open_files);
+    finish_indexes(outputs, file);
     outputs->files[outputs->n++] = file;
     outputs->bytes += info.file_size;
     outputs->run_bytes += info.file_size;
@@ -108,6 +155,11 @@ struct rf_result rf_outputs_add(struct rf_outputs *outputs, uint64_t token,
         RF_TRY(begin_file(outputs));
     }
     outputs->last_token = token;
+    for (uint32_t i = 0; outputs->indexes != NULL && i < outputs->indexes->n; i++) {
+        if (outputs->builders[i] != NULL) {
+            (void)rf_index_builder_add(outputs->builders[i], token, row);
+        }
+    }
     return rf_sst_writer_add(outputs->writer, token, row);
 }
 

@@ -4,11 +4,15 @@
 #define RF_STORAGE_JOB_OUTPUTS_H
 
 #include "storage/file/sst_writer.h"
+#include "storage/job/index_builder.h"
 #include "storage/job/jobs.h"
 
 struct rf_outputs {
     /* The job sets these before `init`: */
     const struct rf_table_policy *policy; /* borrowed */
+    /* Each file gets its index files, or else job/index_job.c builds them later. One reference, which `fini` drops; may be NULL. */
+    struct rf_index_set *indexes;
+    struct rf_space     *space; /* with `indexes` */
     /* The maximum size of a file. It is exceeded only if the rows of a single token need more. */
     uint64_t file_max;
     uint64_t split; /* the target size of a file, or 0 for none */
@@ -27,8 +31,10 @@ struct rf_outputs {
     uint32_t              n, cap;
     uint64_t              bytes; /* the size of the finished files */
     struct rf_sst_writer *writer;
-    uint64_t              writing; /* the number of the file being written */
-    uint64_t              last_token;
+    struct rf_index_builder
+            *builders[RF_INDEXES_MAX]; /* of the file being written; some may be NULL */
+    uint64_t writing;                  /* the number of the file being written */
+    uint64_t last_token;
 };
 
 /* Returns false if out of memory.
@@ -46,6 +52,8 @@ RF_CHECKED struct rf_result rf_outputs_add(struct rf_outputs *outputs, uint64_t 
 /* Finishes the file that is being written, if any, and opens it for reading. That checks its footer and top index. */
 RF_CHECKED struct rf_result rf_outputs_finish(struct rf_outputs *outputs);
 uint64_t                    rf_outputs_written(const struct rf_outputs *outputs); /* bytes so far */
+/* After a failure: deletes the temporary files of the indexes of the file that is being written. */
+void rf_outputs_give_up_indexes(struct rf_outputs *outputs);
 /* Schedules all output files for deletion.
  * Thread: owner. */
 void rf_outputs_discard(struct rf_outputs *outputs, struct rf_jobs *jobs);

@@ -61,6 +61,8 @@ static bool init_outputs(struct rf_job *job)
     bool has_groups = pick->n == 0 && rf_has_groups(&self->filter.policy.groups);
     self->outputs = (struct rf_outputs){
         .policy = &self->filter.policy,
+        .indexes = rf_index_set_take(self->filter.policy.indexes),
+        .space = job->space,
         .file_max = file_max - (has_groups ? file_max / 2 : group_margin(pick, file_max)),
         .split = rf_part_bound_size(part, pick->output.max_bytes),
         .run_max = pick->output.max_bytes > run_min ? pick->output.max_bytes : run_min,
@@ -154,15 +156,10 @@ static bool is_known_damage(void *argument, uint32_t input, const struct rf_sst_
                             enum rf_rc why)
 {
     const struct rf_rewrite *self = argument;
-    bool                     known = false;
     (void)why; /* a damaged block may also fail with EIO */
     rf_assert(input < self->pick.n);
-    for (uint32_t i = 0; i < self->filter.n_lost; i++) {
-        const struct rf_damage *lost = &self->filter.lost[i];
-        known = known ||
-                (lost->recorded && rf_damage_covers(lost, self->pick.inputs[input]->sst, block));
-    }
-    return known;
+    return rf_damages_record(self->filter.lost, self->filter.n_lost, self->pick.inputs[input]->sst,
+                             block);
 }
 
 static struct rf_result start(struct rf_job *job)
@@ -336,12 +333,14 @@ static struct rf_result commit(struct rf_job *job)
 struct rf_result rf_rewrite_step(struct rf_job *job)
 {
     struct rf_rewrite *self = &job->as.rewrite;
-    if (self->filter.drops_former && atomic_load(&job->part->former.stop)) {
-        return rf_result(RF_CONFLICT);
+    bool             must_stop = self->filter.drops_former && atomic_load(&job->part->former.stop);
+    struct rf_result result = must_stop                         ? rf_result(RF_CONFLICT)
+                              : self->phase == RF_REWRITE_START ? start(job)
+                              : self->phase == RF_REWRITE_ROWS  ? write_some(job)
+                                                                : commit(job);
+    if (!rf_ok(result)) {
+        rf_outputs_give_up_indexes(&self->outputs);
     }
-    struct rf_result result = self->phase == RF_REWRITE_START  ? start(job)
-                              : self->phase == RF_REWRITE_ROWS ? write_some(job)
-                                                               : commit(job);
     self->shared_space = atomic_load(&job->space->reserved) > self->reserved;
     return result;
 }
@@ -407,8 +406,9 @@ void rf_rewrite_undo(struct rf_jobs *jobs, struct rf_job *job)
         struct rf_data_file *file = self->outputs.files[--self->outputs.n];
         if (jobs->trim.n_doubtful < RF_DOUBTFUL_MAX) { /* else the next start deletes it */
             jobs->trim.doubtful[jobs->trim.n_doubtful++] =
-                (struct rf_garbage){partition, file->number};
+                (struct rf_garbage){.partition = partition, .file = file->number};
         }
+        rf_trim_add_indexes(jobs, partition, file);
         rf_data_file_drop(file);
     }
     rf_outputs_discard(&self->outputs, jobs);

@@ -23,11 +23,8 @@ static bool is_retired(const struct rf_jobs *jobs, uint64_t number)
     return file != NULL;
 }
 
-void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uint64_t file)
+static void add_garbage(struct rf_jobs *jobs, struct rf_garbage garbage)
 {
-    if (is_retired(jobs, file)) {
-        return; /* a reader may have to open it again; release_retired adds it later */
-    }
     if (jobs->trim.n_garbage == jobs->trim.cap_garbage) {
         uint32_t           cap = jobs->trim.cap_garbage == 0 ? 64 : jobs->trim.cap_garbage * 2;
         struct rf_garbage *grown =
@@ -38,8 +35,25 @@ void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uin
         jobs->trim.garbage = grown;
         jobs->trim.cap_garbage = cap;
     }
-    jobs->trim.garbage[jobs->trim.n_garbage++] = (struct rf_garbage){partition, file};
+    jobs->trim.garbage[jobs->trim.n_garbage++] = garbage;
     jobs->trim.due = true;
+}
+
+void rf_trim_add(struct rf_jobs *jobs, const struct rf_partition *partition, uint64_t file)
+{
+    /* A reader may have to open a retired file again; release_retired adds it later. */
+    if (!is_retired(jobs, file)) {
+        add_garbage(jobs, (struct rf_garbage){.partition = partition, .file = file});
+    }
+}
+
+void rf_trim_add_indexes(struct rf_jobs *jobs, const struct rf_partition *partition,
+                         const struct rf_data_file *file)
+{
+    for (const struct rf_index_file *index = file->indexes; index != NULL; index = index->next) {
+        add_garbage(jobs, (struct rf_garbage){partition, file->number, index->name.signature,
+                                              index->name.build});
+    }
 }
 
 static void release_retired(struct rf_jobs *jobs)
@@ -51,8 +65,10 @@ static void release_retired(struct rf_jobs *jobs)
         }
         *at = file->next_retired;
         rf_tables_offer_blocks(jobs->tables); /* the last look-up's blocks may refer to it */
-        rf_trim_add(jobs, &jobs->tables->partitions[rf_sst_info(file->sst)->partition],
-                    file->number);
+        const struct rf_partition *partition =
+            &jobs->tables->partitions[rf_sst_info(file->sst)->partition];
+        rf_trim_add(jobs, partition, file->number);
+        rf_trim_add_indexes(jobs, partition, file);
         rf_data_file_drop(file);
     }
 }
@@ -165,7 +181,13 @@ static void remove_file(const struct rf_job *job, const struct rf_garbage *garba
 {
     char         path[RF_MANIFEST_PATH];
     struct rf_fs fs = job->home->config.fs;
-    rf_manifest_sst_path(&garbage->partition->manifest, garbage->file, path);
+    if (garbage->signature == 0) {
+        rf_manifest_sst_path(&garbage->partition->manifest, garbage->file, path);
+    } else {
+        rf_index_file_path(
+            &garbage->partition->manifest,
+            (struct rf_index_name){garbage->file, garbage->signature, garbage->build}, 0, path);
+    }
     rf_assert(garbage->file >> 48 == garbage->partition->number);
     (void)fs.ops->unlink(fs.context, path).rc; /* after a failure the next start deletes it */
 }

@@ -107,6 +107,16 @@ bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
     return covers(damage, rf_sst_info(sst)->file, rf_sst_blocks_of(sst, block));
 }
 
+bool rf_damages_record(const struct rf_damage *damages, uint32_t n, const struct rf_sst *sst,
+                       const struct rf_sst_extent *block)
+{
+    bool known = false;
+    for (uint32_t i = 0; i < n && !known; i++) {
+        known = damages[i].recorded && rf_damage_covers(&damages[i], sst, block);
+    }
+    return known;
+}
+
 static bool overlaps(const struct rf_damage *damage, uint64_t first_token, uint64_t last_token)
 {
     rf_assert(first_token <= last_token);

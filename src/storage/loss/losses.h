@@ -96,6 +96,9 @@ struct rf_sst_blocks rf_damage_blocks(const struct rf_damage *damage);
 /* Does the damage cover the file's block? Thread: any. */
 bool rf_damage_covers(const struct rf_damage *damage, const struct rf_sst *sst,
                       const struct rf_sst_extent *block);
+/* Does the manifest record the file's block as lost, by one of these damages? Thread: any. */
+bool rf_damages_record(const struct rf_damage *damages, uint32_t n, const struct rf_sst *sst,
+                       const struct rf_sst_extent *block);
 /* Must dead rows of the token range stay for this damage? They may hide rows that can be read again one day. A damage that is recorded
  * as whole lies in an open file, and merges ask that file like any other. Thread: any. */
 bool rf_damage_keeps_dead(const struct rf_damage *damage, uint64_t first_token,

@@ -64,6 +64,7 @@ struct rf_memtable {
     struct rf_arena nodes; /* apart from the cells, so that searches touch fewer pages */
     struct node    *root;  /* NULL while empty */
     uint64_t        rows;
+    size_t          charged;
     uint64_t        first_seq, last_seq;
     uint64_t        min_hlc, max_hlc;
     bool            had_dead;
@@ -611,9 +612,14 @@ bool rf_memtable_get(const struct rf_memtable *table, uint64_t token, struct rf_
     return true;
 }
 
+void rf_memtable_charge(struct rf_memtable *table, size_t bytes)
+{
+    table->charged += bytes;
+}
+
 size_t rf_memtable_bytes(const struct rf_memtable *table)
 {
-    return sizeof(*table) + table->cells.total + table->nodes.total;
+    return sizeof(*table) + table->cells.total + table->nodes.total + table->charged;
 }
 
 uint64_t rf_memtable_rows(const struct rf_memtable *table)

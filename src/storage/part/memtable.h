@@ -46,6 +46,8 @@ void rf_memtable_prefetch(struct rf_memtable_probe *probes, uint32_t n);
 /* A put with this token will follow. Finds its leaf and begins to fetch it, without waiting for the memory. Thread: owner. */
 void rf_memtable_expect(struct rf_memtable *table, uint64_t token);
 
+/* Counts memory that is freed together with the table, such as its index entries. Thread: owner, also for a frozen one. */
+void     rf_memtable_charge(struct rf_memtable *table, size_t bytes);
 size_t   rf_memtable_bytes(const struct rf_memtable *table); /* memory held */
 uint64_t rf_memtable_rows(const struct rf_memtable *table);
 uint64_t rf_memtable_first_seq(const struct rf_memtable *table); /* lowest; UINT64_MAX when empty */

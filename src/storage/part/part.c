@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "storage/part/memtable_index.h"
 #include "storage/part/volatile.h"
 
 /* ---- Memtables ---------------------------------------------------------------------------- */
@@ -36,6 +37,15 @@ static void count_growth(struct rf_tables *tables, struct rf_part *part, size_t 
     tables->memory += now - before;
 }
 
+void rf_part_charge(struct rf_tables *tables, struct rf_part *part, struct rf_memtable *memtable,
+                    size_t bytes)
+{
+    rf_assert(memtable == part->active || memtable == part->frozen);
+    rf_memtable_charge(memtable, bytes);
+    part->table->growing_bytes += memtable == part->active && !part->work.flush ? bytes : 0;
+    tables->memory += bytes;
+}
+
 bool rf_part_make_room(struct rf_tables *tables, struct rf_part *part, const struct rf_row *row)
 {
     size_t before = part->active == NULL ? 0 : rf_memtable_bytes(part->active);
@@ -63,6 +73,9 @@ struct rf_result rf_part_put(struct rf_tables *tables, struct rf_part *part, uin
     RF_TRY(make_active(part));
     if (table->traits->replicated) {
         note_recent(part, token, row, seq);
+    }
+    if (table->policy.indexes != NULL) {
+        rf_part_note_unindexed(tables, part, token, row);
     }
     struct rf_result put = rf_memtable_put(part->active, token, row, seq);
     count_growth(tables, part, before);
@@ -114,6 +127,8 @@ void rf_part_freeze(struct rf_part *part)
     part->work.flush = false;
     part->frozen = part->active;
     part->frozen_pins = part->active_pins;
+    part->indexing.frozen = part->indexing.active;
+    part->indexing.active = NULL;
     part->active = NULL;
     part->active_pins = false;
 }
@@ -125,6 +140,8 @@ bool rf_part_drop_frozen(struct rf_tables *tables, struct rf_part *part, bool re
     rf_assert(tables->memory >= rf_memtable_bytes(part->frozen));
     tables->memory -= rf_memtable_bytes(part->frozen);
     rf_memtable_free(part->frozen);
+    rf_memtable_indexes_free(part->indexing.frozen);
+    part->indexing.frozen = NULL;
     part->frozen = NULL;
     part->frozen_pins = false;
     part->engine.frozen = RF_MOVED_NONE;
@@ -175,9 +192,29 @@ void rf_data_file_drop(struct rf_data_file *file)
 {
     rf_assert(file->sst != NULL && file->refs != 0);
     if (--file->refs == 0) {
+        for (struct rf_index_file *index; (index = file->indexes) != NULL;) {
+            file->indexes = index->next;
+            rf_index_file_drop(index);
+        }
         rf_sst_close(file->sst);
         rf_mem_free(file);
     }
+}
+
+void rf_data_file_add_index(struct rf_data_file *file, struct rf_index_file *index)
+{
+    rf_assert(index->name.file == file->number);
+    index->next = file->indexes;
+    file->indexes = index;
+}
+
+bool rf_part_has(const struct rf_part *part, const struct rf_data_file *file)
+{
+    bool has = false;
+    for (uint32_t i = 0; i < part->n_files && !has; i++) {
+        has = part->files[i] == file;
+    }
+    return has;
 }
 
 struct rf_result rf_part_reserve(struct rf_part *part, uint32_t n)

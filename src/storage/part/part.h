@@ -7,6 +7,7 @@
 
 #include "store_api/marks.h"
 #include "storage/engine/instance.h"
+#include "storage/index/index_file.h"
 #include "storage/wal/log_queue.h"
 #include "storage/wal/old_log.h"
 #include "storage/loss/losses.h"
@@ -48,8 +49,11 @@ struct rf_data_file {
     struct rf_resume
         resume; /* the manifest's; token 0: no unfinished compaction has passed any of its rows */
     /* Written by former.c only: the part of the file that the node has given up, in thousandths, under this layout. */
-    uint32_t             former_share;
-    uint64_t             former_layout;
+    uint32_t              former_share;
+    uint64_t              former_layout;
+    struct rf_index_file *indexes; /* a list, the newest first; it has a reference to each */
+    uint64_t index_retry_at_ms;    /* after index_failures in a row of job/index_job.c; else 0 */
+    uint32_t index_failures;
     struct rf_data_file *next_retired; /* job/trim.c: it was merged away, and is still being read */
 };
 
@@ -149,6 +153,19 @@ struct rf_part_engine {
     uint32_t lost;        /* instances of this run that have lost rows */
 };
 
+/* The secondary indexes of a part's memtables (memtable_index.h). */
+struct rf_part_indexing {
+    struct rf_memtable_indexes *active, *frozen; /* NULL: none */
+    bool                        is_due; /* it is in the store's list of parts with rows to index */
+    struct rf_part             *next_due;
+};
+
+/* As in struct rf_index_status. */
+struct rf_index_counters {
+    uint64_t signature; /* 0: unused */
+    uint64_t corrupt_files, changed_files;
+};
+
 /* The calls of a table's engine that a store has under way. */
 struct rf_table_engine {
     struct rf_job *job; /* at most one at a time */
@@ -166,15 +183,16 @@ struct rf_part {
     struct rf_memtable    *frozen; /* being flushed, or waiting for the next try */
     bool                   active_pins, frozen_pins; /* they hold rows of earlier runs' logs */
     bool flushed_early; /* such rows were flushed while others stayed: a restart replays both */
-    struct rf_data_file  **files;  /* newest first */
-    struct rf_file_bounds *bounds; /* one for each of `files` */
-    uint32_t               n_files, cap_files;
-    struct rf_losses       losses;
-    struct rf_marks       *marks;  /* NULL: nothing is known to be equal on other nodes */
-    struct rf_recent       recent; /* of a table that other nodes have, too */
-    struct rf_part_work    work;
-    struct rf_part_garbage garbage;
-    struct rf_part_former  former;
+    struct rf_data_file   **files;  /* newest first */
+    struct rf_file_bounds  *bounds; /* one for each of `files` */
+    uint32_t                n_files, cap_files;
+    struct rf_losses        losses;
+    struct rf_marks        *marks;  /* NULL: nothing is known to be equal on other nodes */
+    struct rf_recent        recent; /* of a table that other nodes have, too */
+    struct rf_part_work     work;
+    struct rf_part_garbage  garbage;
+    struct rf_part_former   former;
+    struct rf_part_indexing indexing;
     struct rf_instance
         *instance; /* of a storage engine; NULL: all rows are in memtables and files */
     struct rf_part_engine engine;
@@ -187,8 +205,12 @@ struct rf_part {
 /* A table's data in one store. Stays where it is. */
 struct rf_store_table {
     uint64_t                      id;
-    uint64_t                      layout; /* rf_store_set_layout */
-    bool                          moves;  /* likewise */
+    uint64_t                      layout;          /* rf_store_set_layout */
+    bool                          moves;           /* likewise */
+    uint64_t                      layout_changes;  /* how often `layout` has changed */
+    bool                          has_policy;      /* rf_store_set_policy was called */
+    bool                          has_had_indexes; /* in its policy, or on the disk */
+    struct rf_index_counters      index_counters[RF_INDEXES_MAX];
     const struct rf_table_traits *traits;
     struct rf_table_policy        policy;
     struct rf_part        *parts; /* by partition; only those of the store's shard are used */
@@ -220,6 +242,10 @@ struct rf_tables {
         record_room; /* for the record of an idempotency key, looked up after the row */
     struct rf_loss_log       losses;
     struct rf_prefix_indexes prefixes;
+    struct {
+        struct rf_part *due;         /* a list of the parts whose memtables have rows to index */
+        uint64_t        retry_at_ms; /* when all parts are due again; 0: never */
+    } indexing;
     uint64_t hints_seq; /* the log had this sequence when hints settled last (RF_SETTLING_HINTS) */
     /* Counters of look-ups, and of row caches that were replaced. */
     uint64_t                  bloom_negatives, files_asked, files_skipped;
@@ -251,6 +277,8 @@ RF_CHECKED struct rf_result rf_tables_resize_cache(struct rf_tables      *tables
                                                    uint64_t               node_bytes);
 /* May all rows of one of the tables be missing in the partition? */
 bool rf_tables_lost(const struct rf_tables *tables, uint32_t partition);
+/* Returns the counters of an index. A new one takes over those of an index that the table does not have. */
+struct rf_index_counters *rf_index_counters_of(struct rf_store_table *table, uint64_t signature);
 /* Recovery has changed memtables on many threads: adds up what they take. */
 void rf_tables_count_memory(struct rf_tables *tables);
 
@@ -269,6 +297,9 @@ RF_CHECKED struct rf_result rf_part_put_marker(struct rf_tables *tables, struct 
  * (rf_tables_count_memory). Thread: the one that recovers the partition. */
 RF_CHECKED struct rf_result rf_part_recover(struct rf_part *part, struct rf_old_log *old_log,
                                             uint64_t token, const struct rf_row *row);
+/* Counts more memory for one of the part's two memtables. */
+void rf_part_charge(struct rf_tables *tables, struct rf_part *part, struct rf_memtable *memtable,
+                    size_t bytes);
 /* Asks for a flush of the active memtable. False: there is none, or it was asked for. */
 bool rf_part_want_flush(struct rf_part *part);
 /* Freezes the active memtable for its flush. The part must have an active memtable and no frozen one. */
@@ -295,6 +326,9 @@ static inline bool rf_part_engine_answers(const struct rf_part *part)
 struct rf_data_file *rf_data_file_new(struct rf_sst *sst);
 /* One reference less; the last one closes the file. */
 void rf_data_file_drop(struct rf_data_file *file);
+/* Takes over the reference to an index file. */
+void rf_data_file_add_index(struct rf_data_file *file, struct rf_index_file *index);
+bool rf_part_has(const struct rf_part *part, const struct rf_data_file *file);
 /* Room for n more files. RF_OK, RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_part_reserve(struct rf_part *part, uint32_t n);
 /* Inserts the file, newest first. Call rf_part_reserve before. */

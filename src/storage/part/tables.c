@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "storage/part/find.h"
+#include "storage/part/memtable_index.h"
 
 #define CACHE_MIN (64u * 1024) /* bytes of a row cache: less is not worth its bookkeeping */
 #define OWN_BLOOM_BITS 10u     /* of the node's own tables */
@@ -138,6 +139,8 @@ static void fini_part(struct rf_part *part)
 {
     rf_memtable_free(part->active);
     rf_memtable_free(part->frozen);
+    rf_memtable_indexes_free(part->indexing.active);
+    rf_memtable_indexes_free(part->indexing.frozen);
     for (uint32_t i = 0; i < part->n_files; i++) {
         rf_data_file_drop(part->files[i]);
     }
@@ -162,6 +165,7 @@ void rf_tables_fini(struct rf_tables *tables)
         }
         rf_row_cache_free(table->cache);
         rf_engine_drop(table->policy.storage);
+        rf_index_set_drop(table->policy.indexes);
         rf_mem_free(table->parts);
         rf_mem_free(table);
     }
@@ -169,6 +173,23 @@ void rf_tables_fini(struct rf_tables *tables)
     rf_find_room_fini(&tables->room);
     rf_prefix_indexes_fini(&tables->prefixes);
     rf_block_cache_free(tables->block_cache);
+}
+
+struct rf_index_counters *rf_index_counters_of(struct rf_store_table *table, uint64_t signature)
+{
+    struct rf_index_counters *spare = &table->index_counters[0];
+    for (uint32_t i = 0; i < RF_INDEXES_MAX; i++) {
+        struct rf_index_counters *one = &table->index_counters[i];
+        if (one->signature == signature) {
+            return one;
+        }
+        if (spare->signature != 0 &&
+            rf_index_set_find(table->policy.indexes, one->signature) == NULL) {
+            spare = one;
+        }
+    }
+    *spare = (struct rf_index_counters){.signature = signature};
+    return spare;
 }
 
 /* ---- Row caches --------------------------------------------------------------------------- */
@@ -239,7 +260,8 @@ static void check_part(const struct rf_part *part)
     rf_marks_check(part->marks);
     rf_assert(part->marks == NULL || !part->table->traits->own);
     rf_assert(part->active != NULL || (!part->active_pins && !part->work.flush));
-    rf_assert(part->frozen != NULL || !part->frozen_pins);
+    rf_assert(part->frozen != NULL || (!part->frozen_pins && part->indexing.frozen == NULL));
+    rf_assert(part->active != NULL || part->indexing.active == NULL);
     rf_assert(part->n_files <= part->cap_files);
     rf_assert(part->frozen != NULL || part->engine.frozen == RF_MOVED_NONE);
     rf_assert(partition->busy || rf_manifest_instance(&partition->manifest, part->table->id) ==

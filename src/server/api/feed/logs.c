@@ -7,6 +7,7 @@
 #include "http/scan.h"
 #include "server/api/feed/feed_private.h"
 #include "server/api/feed/values.h"
+#include "server/api/json_text.h"
 #include "server/http/relay.h"
 #include "storage/wal/change_reader.h"
 
@@ -205,7 +206,7 @@ static bool take_key(struct rf_feed_round *round, struct rf_slice change)
     size_t                   before = round->keys.size;
     rf_put_u16(&round->keys, 0);
     bool   is_key = rf_scan_members(change, forms, 2, key) &&
-                    (key[0].size != 0 ? rf_feed_take_text(key[0], &round->keys)
+                    (key[0].size != 0 ? rf_json_take_text(key[0], &round->keys)
                                       : rf_base64_append(rf_feed_unquoted(key[1]), &round->keys));
     size_t size = round->keys.size - before - 2;
     if (!is_key || round->keys.failed || size == 0 || size > RF_KEY_MAX) {

@@ -3,7 +3,7 @@
 
 #include "http/scan.h"
 #include "server/api/feed/feed_private.h"
-#include "server/api/feed/values.h"
+#include "server/api/json_text.h"
 #include "server/api/query.h"
 #include "server/api/table_lookup.h"
 #include "server/http/audit_lines.h"
@@ -43,7 +43,7 @@ static bool take_member(struct rf_scan *scan, struct rf_buf texts[N_PARAMETERS],
                       "the body may only have the fields cursor, prefix and wait");
     }
     if (i >= N_PARAMETERS || rf_slice_is(value, "null") ||
-        (texts[i].size == 0 && rf_feed_take_text(value, &texts[i]))) {
+        (texts[i].size == 0 && rf_json_take_text(value, &texts[i]))) {
         return true;
     }
     item->rc = RF_INVALID_VALUE;

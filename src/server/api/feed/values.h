@@ -7,8 +7,6 @@
 
 /* Returns a JSON string without its quotes and without decoding escapes. The result is empty if the value is not a string. */
 struct rf_slice rf_feed_unquoted(struct rf_slice value);
-/* Decodes a JSON string, and appends its bytes to `to`. */
-RF_CHECKED bool rf_feed_take_text(struct rf_slice value, struct rf_buf *to);
 /* Parses an id of 16 hex digits. Returns 0 if the text is invalid. */
 uint64_t rf_feed_id(struct rf_slice text);
 

@@ -61,6 +61,8 @@ bool rf_api_list_as(struct rf_exchange *exchange, const struct rf_table *table,
                     const struct rf_list_query *keys, bool lines, rf_page_put *put);
 /* Appends the JSON field "warning" if the role may read no key with the prefix. */
 void rf_api_warn_of_prefix(struct rf_buf *body, const struct rf_role *role, struct rf_slice prefix);
+/* index_query.c */
+void rf_api_index_query(struct rf_exchange *exchange);
 /* log.c */
 /* A page of the change log ends after this many bytes of keys and versions. */
 #define RF_LOG_PAGE_BYTES (512u * 1024)

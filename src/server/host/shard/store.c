@@ -157,7 +157,7 @@ void rf_shard_host_take_done(struct rf_shard_host *host)
     }
 }
 
-void rf_shard_store_route(struct rf_shard_host *host, struct rf_store_op *op)
+static void route(struct rf_shard_host *host, struct rf_store_op *op)
 {
     uint32_t owner = rf_db_op_shard(host->base.server->db, op);
     if (owner == host->base.number) {
@@ -170,4 +170,12 @@ void rf_shard_store_route(struct rf_shard_host *host, struct rf_store_op *op)
         rf_store_op_drop(op);
         route_stored(host, &done);
     }
+}
+
+void rf_shard_store_route(struct rf_shard_host *host, struct rf_store_op *op)
+{
+    for (struct rf_store_op copy; rf_store_op_copies(op, &copy);) {
+        route(host, &copy);
+    }
+    route(host, op);
 }
