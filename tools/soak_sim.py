@@ -19,9 +19,10 @@ SCENARIOS = ["chaos", "topology", "rot", "operated", "repair", "hints", "topolog
 STORES = [[], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"], ["--conditional", "--engine"],
           ["--counters"], ["--storage"], ["--siblings", "--storage"], ["--conditional", "--storage"],
           ["--groups"], ["--groups", "--engine"], ["--groups", "--siblings", "--engine"], ["--groups", "--conditional"], ["--groups", "--storage"],
-          ["--neighbours"], ["--groups", "--siblings", "--neighbours"], ["--folds"], ["--folds", "--conditional"]]
+          ["--neighbours"], ["--groups", "--siblings", "--neighbours"], ["--folds"], ["--folds", "--conditional"],
+          ["--indexes"], ["--indexes", "--groups"], ["--indexes", "--conditional"]]
 STORES += [[*store, "--regions"] for store in ([], ["--engine"], ["--siblings"], ["--siblings", "--engine"], ["--conditional"],
-                                               ["--counters"], ["--groups", "--storage"], ["--neighbours"])]
+                                               ["--counters"], ["--groups", "--storage"], ["--neighbours"], ["--indexes"])]
 SECONDS = [8, 15, 20, 25, 32]
 LONGEST_S = 900  # of one run
 
@@ -31,7 +32,7 @@ def options_of(seed, stores):
     dice = random.Random(seed)
     scenario = SCENARIOS[seed % len(SCENARIOS)]
     store = stores[seed // len(SCENARIOS) % len(stores)]
-    if scenario == "rot" and not {"--engine", "--storage", "--neighbours", "--folds"} & set(store):
+    if scenario == "rot" and not {"--engine", "--storage", "--neighbours", "--folds", "--indexes"} & set(store):
         store = [*store, "--engine"]
     nodes = dice.choice([7, 8, 9, 9] if "--regions" in store else [3, 3, 4, 5, 7])
     # Giving a region up and building it again takes a while.
@@ -77,7 +78,7 @@ def main():
         print(f"{count:6} seeds  {kind}")
     print(f"{n} seeds from {first} on, {wrong} with a violation; " + ", ".join(
         f"{sums[name]} {name}" for name in ["acked", "strong_reads", "crashes", "partitions", "cuts", "regions_lost", "repaired", "rebuilt_losses",
-                                           "purged", "backups", "restores", "too_hard"]))
+                                           "purged", "backups", "restores", "queries", "too_hard"]))
     return wrong != 0
 
 

@@ -32,6 +32,7 @@ if [ "$mode" = few ]; then
 $sim --seed $first --seeds 12 --seconds 15
 $sim --seed $first --seeds 3 --seconds 10 --engine
 $sim --seed $first --seeds 2 --seconds 10 --storage
+$sim --seed $first --seeds 2 --seconds 10 --indexes
 $sim --seed $first --seeds 3 --seconds 10 --siblings
 $sim --seed $first --seeds 2 --seconds 10 --groups
 $sim --seed $first --seeds 3 --seconds 10 --conditional
@@ -74,6 +75,9 @@ runs() {
     sweep 8 --seconds 15 --groups --engine --scenario rot
     sweep 4 --seconds 10 --groups --siblings --scenario topology
     sweep 4 --seconds 10 --groups --storage --conditional
+    sweep 12 --seconds 15 --indexes
+    sweep 6 --seconds 15 --indexes --groups --scenario rot
+    sweep 6 --seconds 15 --indexes --conditional --scenario topology
     sweep 60 --seconds 20 --siblings
     sweep 12 --seconds 10 --siblings --engine
     sweep 24 --seconds 15 --conditional
@@ -128,7 +132,7 @@ printf '%s\n' "$output"
 # storage engines that roll back, stamps that are passed, digests of listings that match and that do not, changes that are read after a
 # power cut, gaps, retries of updates, and rows that vanish before their Paxos records. The few seeds of `commit` may miss one of these by chance.
 [ "$mode" != commit ] || exit 0
-for counter in hints_expired repaired purged rebuilt_losses backups restores unfilled rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled vanished; do
+for counter in hints_expired repaired purged rebuilt_losses backups restores unfilled rollbacks passed list_digests list_fetches feed_survivors feed_gaps recalled vanished query_items; do
     if [ "$seeds" -ge 30 ] && ! grep -q " $counter=[1-9]" <<<"$output"; then
         echo "$counter is 0 in all runs: the scenarios do not reach what they are for" >&2
         exit 1

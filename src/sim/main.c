@@ -20,7 +20,7 @@ static const char usage[] =
     "usage: ringfort-sim [--seed K] [--seeds N] [--nodes N] [--shards S] [--seconds T]\n"
     "                    [--scenario chaos|calm|hints|rot|repair|topology|operated|rack|purge|partial] [--gossip-only] [--loss PPM]\n"
     "                    [--json FILE] [--plugins DIR] [--engine] [--siblings] [--conditional] [--twice]\n"
-    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions] [--folds]\n"
+    "                    [--plugin FILE] [--vnodes V] [--copies N] [--counters] [--restore] [--no-backups] [--storage] [--neighbours] [--groups] [--regions] [--folds] [--indexes]\n"
     "       ringfort-sim --schedule RULE [--seed K] [--seeds N]\n"
     "       ringfort-sim --fleet --nodes N [--seed K] [--seeds N]\n"
     "       ringfort-sim --history FILE\n"
@@ -28,6 +28,7 @@ static const char usage[] =
     "  --engine    the real database on a simulated disk, with power cuts\n"
     "  --storage   as --engine, and the table has storage engines that change, fail, stall and roll back\n"
     "  --neighbours  as --storage, beside a volatile table and another durable one; nodes crash together\n"
+    "  --indexes     as --engine, with secondary indexes that a client queries; not with --siblings or --storage\n"
     "  --folds       as --engine, beside a table whose clients send updates with idempotency keys, and repeat them\n"
     "  --groups    a table with a few large key groups, which replicas compare and copy in tiny messages\n"
     "  --regions   nodes and table are in regions, whose slow links are cut; the operator adds, retires and gives up regions\n"
@@ -48,7 +49,7 @@ struct arguments {
     uint32_t             nodes, shards, seconds, vnodes, copies, loss_ppm, schedule;
     enum rf_sim_scenario scenario;
     bool        scenario_given, gossip_only, twice, engine, siblings, conditional, counters;
-    bool        restore, no_backups, storage, neighbours, groups, regions, folds, fleet;
+    bool        restore, no_backups, storage, neighbours, groups, regions, folds, indexes, fleet;
     const char *json, *plugin;
     char      **words; /* as given, up to a NULL */
     char        plugins[4096];
@@ -191,6 +192,8 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
         } else if (strcmp(argv[i], "--storage") == 0) {
             arguments->engine = true;
             arguments->storage = true;
+        } else if (strcmp(argv[i], "--indexes") == 0) {
+            arguments->engine = arguments->indexes = true;
         } else if (strcmp(argv[i], "--folds") == 0) {
             arguments->engine = arguments->folds = true;
         } else if (strcmp(argv[i], "--neighbours") == 0) {
@@ -226,6 +229,10 @@ static bool parse(struct arguments *arguments, int argc, char **argv)
         fputs("ringfort-sim: the scenario partial takes 3 to 16 nodes\n", stderr);
         return false;
     }
+    if (arguments->indexes && (arguments->siblings || arguments->storage)) {
+        fputs("ringfort-sim: tables with siblings or a storage engine have no indexes\n", stderr);
+        return false;
+    }
     if (arguments->fleet && arguments->nodes < 3) {
         fputs("ringfort-sim: --fleet needs --nodes, at least 3\n", stderr);
         return false;
@@ -256,8 +263,8 @@ static bool prepare_plugin(struct arguments *arguments)
         fprintf(stderr, "ringfort-sim: %s is refused: %s\n", arguments->plugin, why);
         return false;
     }
-    if (file.notes.note.kind == RF_KIND_HOOK) {
-        fprintf(stderr, "ringfort-sim: hooks do not run in simulated clusters\n");
+    if (file.notes.note.kind == RF_KIND_HOOK || file.notes.note.kind == RF_KIND_INDEX) {
+        fprintf(stderr, "ringfort-sim: hooks and index plugins do not run in simulated clusters\n");
         return false;
     }
     if (file.notes.note.kind == RF_KIND_STORAGE) {
@@ -327,6 +334,7 @@ static struct rf_sim_options options_for(const struct arguments *arguments, uint
         .storage = arguments->storage,
         .neighbours = arguments->neighbours,
         .folds = arguments->folds,
+        .indexes = arguments->indexes,
         .groups = arguments->groups,
         .regions = arguments->regions,
         .siblings = arguments->siblings,
@@ -367,6 +375,8 @@ static void add_up(struct rf_sim_result *sum, const struct rf_sim_result *one)
     sum->replays += one->replays;
     sum->conflicts += one->conflicts;
     sum->folded += one->folded;
+    sum->queries += one->queries;
+    sum->query_items += one->query_items;
     sum->recalled += one->recalled;
     sum->vanished += one->vanished;
     sum->unsure += one->unsure;
@@ -436,8 +446,8 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            " hints_replayed=%" PRIu64 " hints_expired=%" PRIu64 " compared=%" PRIu64
            " repaired=%" PRIu64 " purged=%" PRIu64 " given_up=%" PRIu64 " backups=%" PRIu64
            " restores=%" PRIu64 " degraded=%" PRIu64 " unfilled=%" PRIu64 " explained=%" PRIu64
-           " events=%" PRIu64 " messages=%" PRIu64 " digest=%016" PRIx64
-           " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
+           " queries=%" PRIu64 " query_items=%" PRIu64 " events=%" PRIu64 " messages=%" PRIu64
+           " digest=%016" PRIx64 " simulated=%.0fs time=%.1fs real_time_factor=%.1f\n",
            seeds, arguments->seed, sum->requests, sum->acked, sum->failed, sum->unknown,
            sum->reads_checked, sum->crashes, sum->partitions, sum->cuts, sum->regions_lost,
            sum->layouts, sum->commands, sum->disks_lost, sum->renewed, sum->late_requests,
@@ -448,8 +458,8 @@ static void print_sum(const struct arguments *arguments, const struct rf_sim_res
            sum->passed, sum->unsure, sum->too_hard, sum->read_repairs, sum->hints_stored,
            sum->hints_replayed, sum->hints_expired, sum->compared, sum->repaired, sum->purged,
            sum->given_up, sum->backups, sum->restores, sum->degraded, sum->unfilled, sum->explained,
-           sum->events, sum->messages, sum->digest, (double)sum->simulated_us / 1e6, seconds,
-           (double)sum->simulated_us / 1e6 / seconds);
+           sum->queries, sum->query_items, sum->events, sum->messages, sum->digest,
+           (double)sum->simulated_us / 1e6, seconds, (double)sum->simulated_us / 1e6 / seconds);
     FILE *file = arguments->json == NULL ? NULL : fopen(arguments->json, "w");
     if (file != NULL) {
         fprintf(file,

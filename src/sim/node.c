@@ -282,7 +282,7 @@ void rf_sim_sync_done(struct rf_sim *sim, struct rf_sim_node *node, uint32_t sha
     take_done(sim, node, shard);
 }
 
-static void do_store(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
+static void route_op(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
                      struct rf_store_op *op)
 {
     uint32_t owner = rf_store_op_shard(op, rf_sim_partitions(sim), sim->options.n_shards);
@@ -296,6 +296,15 @@ static void do_store(struct rf_sim *sim, struct rf_sim_node *node, uint32_t mach
     event->incarnation = node->incarnation;
     event->machine = owner;
     event->as.store = *op;
+}
+
+static void do_store(struct rf_sim *sim, struct rf_sim_node *node, uint32_t machine,
+                     struct rf_store_op *op)
+{
+    for (struct rf_store_op copy; rf_store_op_copies(op, &copy);) {
+        route_op(sim, node, machine, &copy);
+    }
+    route_op(sim, node, machine, op);
 }
 
 /* ---- Effects ------------------------------------------------------------------------------ */
@@ -606,6 +615,7 @@ static void make_store(struct rf_sim *sim, struct rf_sim_node *node)
         .table = RF_SIM_TABLE,
         .hint_window_ms = hint_window_ms(sim),
         .groups = sim->table.groups,
+        .indexes = sim->table.indexes,
         .grace_ms = sim->table.tombstone_grace_ms,
         .max_ttl_ms = sim->table.max_ttl_ms,
         .checking = sim->checking,
@@ -686,6 +696,7 @@ static void start_shards(struct rf_sim *sim, struct rf_sim_node *node)
         struct rf_shard_config config = {
             .node = node->id,
             .shard = (uint8_t)s,
+            .n_shards = sim->options.n_shards,
             .max_requests = is_large ? RF_SIM_CLIENTS_MAX : MAX_REQUESTS,
             .n_partitions = rf_sim_partitions(sim),
             .max_replica_ops = MAX_REQUESTS,

@@ -250,6 +250,7 @@ static bool load_policies(struct rf_sim *sim)
         .performs_once =
             sim->options.counters || (sim->options.siblings && sim->options.seed % 2 == 1),
         .side[0].placement = placement,
+        .indexes = sim->options.indexes ? rf_sim_queries_init(sim) : NULL,
     };
     if (sim->options.regions) {
         rf_sim_regions_init(sim);
@@ -807,6 +808,7 @@ static void end(struct rf_sim *sim)
         check_purged(sim);
         check_former(sim);
         rf_sim_take_last_backup(sim);
+        rf_sim_make_last_queries(sim);
     }
     if (!sim->result.violated && sim->options.neighbours && rf_sim_compares(sim)) {
         rf_sim_play_blackout(sim);

@@ -40,6 +40,7 @@ struct rf_sim_options {
     bool engine;      /* the real database on a simulated disk */
     bool neighbours;  /* with `storage`: there is a volatile table and another durable one, too */
     bool folds;       /* with `engine`: there is a table whose items are updated, too */
+    bool indexes;     /* with `engine`: the table has secondary indexes, which a client queries */
     bool storage;     /* with `engine`: the table has storage engines with faults */
     bool groups;      /* the table has key groups, and comparisons and copies have tiny messages */
     bool regions;     /* the nodes are in three regions, and so is the table */
@@ -59,6 +60,8 @@ struct rf_sim_result {
     uint64_t folded, recalled; /* tries of updates that got an outcome; that of another try */
     uint64_t vanished; /* rows that were purged or lost before their Paxos records expired */
     uint64_t keyed_retries;
+    uint64_t queries,
+        query_items; /* of indexes: those that have reached their last page, and all items */
     uint64_t stamped, passed; /* stamped writes; those whose client heard that it may fall back */
     uint64_t crashes, partitions;
     uint64_t cuts, regions_lost; /* of the links between regions; regions that were given up */

@@ -123,8 +123,9 @@ struct rf_sim_view {
 #define RF_SIM_KEYS_MAX 64u
 #define RF_SIM_LISTER UINT64_MAX /* the handle of its requests */
 #define RF_SIM_BACKUP (RF_SIM_LISTER - 1)
-#define RF_SIM_RESTORER (RF_SIM_BACKUP - RF_SIM_KEYS_MAX) /* plus the number of the key */
-#define RF_SIM_FOLDER (RF_SIM_RESTORER - RF_SIM_KEYS_MAX) /* likewise */
+#define RF_SIM_RESTORER (RF_SIM_BACKUP - RF_SIM_KEYS_MAX)    /* plus the number of the key */
+#define RF_SIM_FOLDER (RF_SIM_RESTORER - RF_SIM_KEYS_MAX)    /* likewise */
+#define RF_SIM_QUERIER (RF_SIM_FOLDER - RF_SIM_KEYS_MAX - 1) /* queries.c */
 
 /* A key of the neighbouring tables; neighbours.c. */
 #define RF_SIM_NEIGHBOURS 128u
@@ -349,6 +350,7 @@ struct rf_sim {
     struct rf_sim_neighbour neighbours[RF_SIM_NEIGHBOURS];
     struct rf_sim_vanishing vanishing[RF_SIM_VANISHING];
     struct rf_sim_folds    *folds;     /* folds.c; NULL before the first update */
+    struct rf_sim_queries  *queries;   /* queries.c; NULL without --indexes */
     uint64_t                latest_ms; /* the highest time that any node's clock has shown */
     struct rf_sim_seen     *seen;      /* hash table, open addressing */
     uint32_t                n_seen, cap_seen;
@@ -484,6 +486,18 @@ void rf_sim_ask_page(struct rf_sim *sim, struct rf_sim_listing *listing, uint64_
 /* Has any store got a delete at or above the floor, or such a write that expires by this time? */
 bool rf_sim_may_be_gone(const struct rf_sim *sim, uint32_t key, const struct rf_row *floor,
                         uint64_t by_ms);
+
+/* --- queries.c */
+/* Returns the indexes of the table, which belong to the simulation. */
+struct rf_index_set *rf_sim_queries_init(struct rf_sim *sim);
+/* Now and then begins a query through the node. */
+void rf_sim_maybe_query(struct rf_sim *sim, uint32_t node);
+void rf_sim_queries_reply(struct rf_sim *sim, const struct rf_reply *reply, bool may_fail);
+/* The node has crashed. */
+void rf_sim_queries_lost(struct rf_sim *sim, uint32_t node);
+/* In a healed and quiet cluster, strong and eventual queries must succeed. */
+void rf_sim_make_last_queries(struct rf_sim *sim);
+void rf_sim_queries_fini(struct rf_sim *sim);
 
 /* --- backups.c */
 /* Now and then begins a backup; one that has paused goes on through the node. */

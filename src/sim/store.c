@@ -42,8 +42,9 @@ struct rf_sim_store {
     struct rf_job             *jobs[SHARDS_MAX];
     struct rf_cold_read       *reads[SHARDS_MAX][READS_MAX];
     uint32_t                   n_reads[SHARDS_MAX];
-    uint64_t                   turns; /* of the first shard's jobs */
-    uint64_t                   flushes, cold_reads, damages, rebuilt_losses; /* of former lives */
+    uint32_t unindexed_turns[SHARDS_MAX]; /* of its jobs, until it gets its indexes back */
+    uint64_t turns;                       /* of the first shard's jobs */
+    uint64_t flushes, cold_reads, damages, rebuilt_losses; /* of former lives */
 };
 
 /* ---- Life --------------------------------------------------------------------------------- */
@@ -247,6 +248,7 @@ static bool open_store(struct rf_sim_store *store, char why[512])
         .max_ttl_ms = store->config.max_ttl_ms,
         .max_ahead_ms = store->config.max_ttl_ms == 0 ? 0 : RF_SIM_MAX_AHEAD_MS,
         .conflict = store->config.conflict,
+        .indexes = store->config.indexes,
         .compaction = store->config.compaction};
     if (!open_db(store, &config, &error) || !rf_ok(rf_db_add_table(store->db, &policy))) {
         snprintf(why, 512, "the database does not open: %.480s", error.text);
@@ -437,6 +439,14 @@ void rf_sim_store_read_end(struct rf_sim_store *store, uint32_t shard, struct rf
     end_read(store, shard, (uint32_t)rf_rng_below(rng, store->n_reads[shard]));
 }
 
+static void set_indexes(struct rf_sim_store *store, uint32_t shard, struct rf_index_set *indexes)
+{
+    struct rf_store       *one = rf_db_store(store->db, shard);
+    struct rf_table_policy policy = *rf_store_policy(one, store->config.table);
+    policy.indexes = indexes;
+    rf_assert(rf_ok(rf_store_set_policy(one, &policy)));
+}
+
 void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_time now,
                        uint64_t confirmed_ms)
 {
@@ -449,6 +459,10 @@ void rf_sim_store_work(struct rf_sim_store *store, uint32_t shard, struct rf_tim
     if (shard == 0 && !store->config.waits_for_orders) {
         take_snapshot(store);
     }
+    if (store->unindexed_turns[shard] != 0 && --store->unindexed_turns[shard] == 0) {
+        set_indexes(store, shard, store->config.indexes);
+    }
+    (void)rf_store_index_rows(one);
     if (store->jobs[shard] == NULL) {
         store->jobs[shard] = rf_store_job_begin(one);
     } else if (rf_job_step(store->jobs[shard])) {
@@ -495,6 +509,17 @@ static bool is_of_users(struct rf_slice bytes)
     return bytes.size >= RF_SST_FOOTER &&
            rf_ok(rf_sst_footer_decode(bytes.data + bytes.size - RF_SST_FOOTER, &info)) &&
            (info.table >= RF_TABLE_FIRST_USER || info.table == RF_TABLE_IDEMPOTENCY);
+}
+
+void rf_sim_store_disturb_indexes(struct rf_sim_store *store, struct rf_rng *rng)
+{
+    uint32_t shard = (uint32_t)rf_rng_below(rng, store->config.n_shards);
+    if (rf_rng_below(rng, 4) != 0) {
+        (void)rf_disk_flip_some(store->disk, ".idx", is_of_users);
+        return;
+    }
+    set_indexes(store, shard, NULL);
+    store->unindexed_turns[shard] = 1 + (uint32_t)rf_rng_below(rng, 8);
 }
 
 void rf_sim_store_rot(struct rf_sim_store *store)

@@ -44,8 +44,12 @@ struct rf_sim_store_config {
     bool
         waits_for_orders; /* the database takes no snapshots, and merges only when it is asked to */
     struct rf_plugin_use *conflict;   /* of a table with siblings; NULL: the latest write wins */
+    struct rf_index_set  *indexes;    /* of its table; NULL: none */
     struct rf_plugin_use *compaction; /* of the database; NULL: none */
 };
+
+/* Corrupts an index file, or drops the indexes and defines them again. The node is up. */
+void rf_sim_store_disturb_indexes(struct rf_sim_store *store, struct rf_rng *rng);
 
 struct rf_sim_store *rf_sim_store_new(const struct rf_sim_store_config *config);
 void                 rf_sim_store_free(struct rf_sim_store *store);

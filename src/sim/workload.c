@@ -534,6 +534,7 @@ void rf_sim_client_run(struct rf_sim *sim, uint32_t client)
         return;
     }
     rf_sim_maybe_list(sim, node);
+    rf_sim_maybe_query(sim, node);
     rf_sim_maybe_back_up(sim, node);
     rf_sim_maybe_restore_late(sim, node);
     rf_sim_maybe_visit_neighbours(sim, node);
@@ -787,8 +788,10 @@ static void pass_on(struct rf_sim *sim, const struct rf_sim_node *node,
         rf_sim_backed_up(sim, reply, disturbed || !sim->load);
     } else if (reply->client < RF_SIM_VANISHER) {
         rf_sim_neighbour_reply(sim, reply);
-    } else if (reply->client < RF_SIM_FOLDER) {
+    } else if (reply->client < RF_SIM_QUERIER) {
         rf_sim_vanishing_reply(sim, node->index, reply);
+    } else if (reply->client < RF_SIM_FOLDER) {
+        rf_sim_queries_reply(sim, reply, disturbed || !sim->load);
     } else if (reply->client < RF_SIM_RESTORER) {
         rf_sim_folds_reply(sim, node->index, reply);
     } else {
@@ -846,6 +849,7 @@ void rf_sim_reply(struct rf_sim *sim, struct rf_sim_node *node, const struct rf_
 void rf_sim_clients_lost(struct rf_sim *sim, uint32_t node)
 {
     rf_sim_folds_lost(sim, node);
+    rf_sim_queries_lost(sim, node);
     sim->listing.runs = sim->listing.runs && sim->listing.node != node;
     sim->backup.waits = sim->backup.waits && sim->backup.listing.node != node;
     for (uint32_t c = 0; c < sim->n_clients; c++) {
@@ -864,6 +868,7 @@ void rf_sim_clients_lost(struct rf_sim *sim, uint32_t node)
 void rf_sim_workload_fini(struct rf_sim *sim)
 {
     rf_sim_folds_fini(sim);
+    rf_sim_queries_fini(sim);
     rf_buf_fini(&sim->contexts);
     rf_buf_fini(&sim->covered);
     rf_buf_fini(&sim->blind);
