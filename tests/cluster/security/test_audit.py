@@ -29,7 +29,7 @@ INCR = [{"op": "incr", "path": ""}]
 def cluster():
     with Cluster(settings=audit.SETTINGS) as one:
         for table in ("cards", "r_1", "w_1"):
-            make_table(one, table)
+            make_table(one, table, "indexes: {by_n: /n}")
         yield one
 
 
@@ -53,6 +53,7 @@ def test_every_route_with_items_leaves_a_line(cluster):
              "getRawItem": (by_path, None, "get"), "patchRawItem": (by_path, INCR, "update"), "deleteRawItem": (by_path, None, "delete"),
              "listItems": (f"{CARDS}/items", None, "list"), "readChanges": (f"{CARDS}/changes", {}, "changes"), "readLog": (f"{CARDS}/log", None, "log"),
              "batch": ("/api/v1/batch", {"operations": [{"op": "put", **value}]}, "put"), "getTableStats": ("/admin/v1/tables/cards/stats", None, "stats"),
+             "queryIndex": (f"{CARDS}/indexes/by_n/query", {}, "query"),
              "readRows": ("/admin/v1/tables/cards/rows", None, "backup"), "restoreRows": ("/admin/v1/tables/cards/rows?restore=1", None, "restore")}
     routes = {route["operationId"]: (method.upper(), path) for path, methods in node.request("GET", "/openapi.json").json()["paths"].items()
               for method, route in methods.items()}

@@ -1,0 +1,157 @@
+"""Index queries return what a model has, after expiry, compaction, restarts, corrupt index files, a join and a restore, and while nodes fail."""
+import json
+import random
+import threading
+
+import pytest
+from harness.backups import run, write
+from harness.cluster import Cluster, attempt, each, until
+from harness.data_files import flip
+from harness.engines import flush, wait_healthy
+from harness.index_model import Orders, Unavailable, ask, keys
+from harness.settings import NO_DEATH, SHORT_DEATH
+
+
+def index_files(node):
+    return sorted((node.dir / "data").rglob("*.idx"))
+
+
+def compact(*nodes):
+    for node in nodes:
+        assert node.request("POST", "/admin/v1/compactions?wait=true", timeout=120).ok
+
+
+def check_when_available(model, nodes, n_queries=20, **more):
+    """Queries may get 503 for a while, but no wrong result."""
+    def passes():
+        try:
+            model.check(nodes, n_queries, **more)
+        except Unavailable:
+            return False
+        return True
+    until(passes, "queries succeed", 120)
+
+
+@pytest.mark.settings(NO_DEATH)
+def test_after_expiry_compaction_and_restart_with_a_frozen_node():
+    with Cluster(5) as cluster:
+        nodes = cluster.nodes
+        model = Orders(nodes[0], "orders", random.Random(4))
+        model.change(nodes[0], 400)
+        flush(*nodes)
+        brief = model.change(nodes[1], 100, ttl=1)
+        flush(*nodes)
+        until(lambda: all(nodes[0].value(key, table="orders") is None for key in brief), "the items have expired")
+        for key in brief:
+            model.orders.pop(key, None)
+        model.check(nodes)
+        compact(*nodes)
+        model.change(nodes[2], 100)
+        before = {node: index_files(node) for node in nodes}
+        each(lambda node: node.kill(), nodes)
+        cluster.start_all()
+        assert all(files and set(files) <= set(index_files(node)) for node, files in before.items()), "a start keeps the index files"
+        check_when_available(model, nodes)
+        nodes[4].freeze()
+        try:
+            model.change(nodes[0], 100)
+            model.check(nodes[:4])
+        finally:
+            nodes[4].thaw()
+        model.check(nodes[4:])  # through the node that has missed writes
+
+
+@pytest.mark.settings(SHORT_DEATH)
+def test_a_strong_query_needs_a_quorum_for_every_key(cluster):
+    first = cluster.nodes[0]
+    model = Orders(first, "orders", random.Random(5))
+    write(first, "orders", {key: value for key, value in model.changes(100).items() if value is not None}, w=3)
+    for node in cluster.nodes[1:]:
+        node.kill()
+    first.sees("n1")
+    answer = ask(first, "orders", "by_total", where={"/total": 12345})
+    assert (answer.status_code, answer.json()["code"]) == (503, "RF-QUORUM-UNAVAILABLE")
+    model.check([first], consistency="eventual")
+
+
+@pytest.mark.parametrize("harm", ["deleted", "truncated", "flipped", "swapped"])
+def test_bad_index_files_are_rebuilt(harm):
+    """All replicas have the fault, so no healthy one can hide a wrong result."""
+    with Cluster(4) as cluster:
+        rng = random.Random(6)
+        model = Orders(cluster.nodes[0], "orders", rng)
+        for _ in range(2):
+            model.change(cluster.nodes[0], 400)
+            flush(*cluster.nodes)
+        each(lambda node: node.stop(), cluster.nodes)
+        for node in cluster.nodes:
+            files = index_files(node)
+            assert len(files) >= 10
+            contents = [file.read_bytes() for file in files]
+            for file, own, other in zip(files, contents, contents[1:] + contents[:1], strict=True):
+                if harm == "deleted":
+                    file.unlink()
+                elif harm == "flipped":
+                    flip(file, rng.randrange(len(own)))
+                else:
+                    file.write_bytes(own[:len(own) // 2] if harm == "truncated" else other)
+        cluster.start_all()
+        check_when_available(model, cluster.nodes, 40)
+        wait_healthy(cluster)
+        assert all(node.metric("ringfort_lost_partitions") == 0 and index_files(node) for node in cluster.nodes)
+
+
+def test_after_a_join_a_lost_disk_a_departure_and_a_restore(tmp_path):
+    with Cluster(4) as cluster:
+        model = Orders(cluster.nodes[0], "orders", random.Random(7))
+        model.change(cluster.nodes[0], 400)
+        flush(*cluster.nodes)
+        for step in (cluster.add, lambda: cluster.lose_disk(cluster.nodes[1]), lambda: cluster.remove(cluster.nodes[2])):
+            model.change(cluster.nodes[0], 50)
+            thread = threading.Thread(target=step)
+            thread.start()
+            while thread.is_alive():
+                check_when_available(model, cluster.nodes[:1], 2)
+            thread.join()
+            check_when_available(model, cluster.nodes)
+        assert len(cluster.nodes) == 4 and cluster.nodes[-1].name == "n5"
+        run("create", "--to", tmp_path, "--table", "orders", cluster=cluster)
+        run("restore", "--from", tmp_path, "--table", "orders", "--as", "restored", cluster=cluster)
+        model.check(cluster.nodes, table="restored")
+
+
+@pytest.mark.settings(SHORT_DEATH, {"storage.memtable": "1MiB"})
+def test_acknowledged_writes_are_found_while_nodes_are_killed():
+    """One client moves items between two terms, and queries after each write. Flushes and compactions run when the nodes die."""
+    with Cluster(4) as cluster:
+        rng, first = random.Random(8), cluster.nodes[0]
+        Orders(first, "orders", rng)
+        done, statuses, checked = threading.Event(), {}, []
+
+        def work():
+            while not done.is_set():
+                key, status = f"ann{rng.randrange(40):02}/1", rng.choice(("open", "paid"))
+                value = json.dumps({"status": status, "text": rng.randbytes(10_000).hex()})
+                until(lambda key=key, value=value: (answer := attempt(first.put, key, value, table="orders")) is not None and answer.ok, "a write succeeds")
+                statuses[key] = status
+                try:
+                    found = keys([first], "orders", "by_status", where={"/status": "open"})
+                except Unavailable:
+                    continue
+                checked.append(found == sorted(key for key in statuses if statuses[key] == "open"))
+
+        def progress():
+            goal = len(checked) + 30
+            until(lambda: len(checked) >= goal, "queries succeed")
+        thread = threading.Thread(target=work)
+        thread.start()
+        try:
+            for victim in cluster.nodes[1:] * 2:
+                progress()
+                victim.kill()
+                progress()
+                victim.start()
+        finally:
+            done.set()
+            thread.join()
+        assert all(checked) and all(index_files(node) for node in cluster.nodes)
