@@ -290,6 +290,19 @@ tests:
               action: "Delete items, or give the engine more room."
   - interval: 1m
     input_series:
+      - {series: 'ringfort_index_ready{job="ringfort", instance="a", table="orders", index="by_total"}', values: 1 1 0x63}
+      - {series: 'ringfort_index_ready{job="ringfort", instance="b", table="orders", index="by_total"}', values: 0x30 1x34}
+    alert_rule_test:
+      - {alertname: RingfortIndexNotReady, eval_time: 61m}
+      - alertname: RingfortIndexNotReady
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringfort, instance: a, table: orders, index: by_total}
+            exp_annotations:
+              summary: "a has been unable to answer queries on the index by_total of orders for an hour."
+              action: "See `ringfort table indexes orders`."
+  - interval: 1m
+    input_series:
       - {series: 'ringfort_large_groups{job="ringfort", instance="a"}', values: 0 0 1x18}
       - {series: 'ringfort_large_groups{job="ringfort", instance="b"}', values: 0x20}
     alert_rule_test:

@@ -122,7 +122,7 @@ groups:
         expr: |
           ringfort_node_problem{
             code!~"cluster_split|audit_behind|disk_full|disk_low|data_damaged|clock_off|engine_closed|engine_full|hook_behind",
-            code!~"compaction_off|repair_off|certificate_expires|tombstones_blocked|node_rebuilding|node_stopping|catching_up"
+            code!~"compaction_off|repair_off|certificate_expires|tombstones_blocked|node_rebuilding|node_stopping|catching_up|index_building"
           } == 1
         for: 5m
         labels: {severity: warning}
@@ -163,6 +163,13 @@ groups:
         annotations:
           summary: "The storage engine of {{ $labels.table }} is full on {{ $labels.instance }}."
           action: "Delete items, or give the engine more room."
+      - alert: RingfortIndexNotReady
+        expr: ringfort_index_ready == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been unable to answer queries on the index {{ $labels.index }} of {{ $labels.table }} for an hour."
+          action: "See `ringfort table indexes {{ $labels.table }}`."
       - alert: RingfortLargeGroup
         expr: ringfort_large_groups > 0
         for: 15m

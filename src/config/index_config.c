@@ -8,6 +8,9 @@
 #include "config/storage_config.h"
 
 #define EXAMPLE "by_status: /status /placed"
+/* Above this many nodes, queries that ask every node become expensive. */
+#define OWNERS_MAX 64u
+#define NO_BREAK_SPACE "\xc2\xa0"
 #define SPACES " \t\r\n"
 
 /* The long form of one index. */
@@ -39,7 +42,8 @@ struct reading {
 
 static struct rf_tree *find_child(const struct rf_tree *map, const char *key)
 {
-    return (struct rf_tree *)(uintptr_t)rf_tree_get(map, key);
+    const struct rf_tree *child = rf_tree_get(map, key);
+    return child == NULL ? NULL : &map->children[child - map->children];
 }
 
 /* Adds `value` to the map under `key`. The map then owns it. Returns NULL if out of memory, and frees the value then. */
@@ -134,6 +138,13 @@ static bool append_fields(const struct reading *reading, const struct rf_tree *i
     if (item->kind != RF_TREE_SCALAR) {
         rf_problem_at(reading->problems, reading->document, item->line, item->column,
                       "indexes.%s: expected JSON pointers, as in `" EXAMPLE "`", reading->name);
+        return false;
+    }
+    if (strstr(item->text, NO_BREAK_SPACE "/") != NULL) {
+        rf_problem_at(
+            reading->problems, reading->document, item->line, item->column,
+            "indexes.%s: a no-break space (U+00A0) stands between the fields; replace it with a space",
+            reading->name);
         return false;
     }
     for (const char *at = item->text; *(at += strspn(at, SPACES ",")) != 0;) {
@@ -295,6 +306,22 @@ void rf_indexes_config_take(struct rf_table_config *config, struct rf_document *
         struct reading reading = {document, problems, map->children[i].key};
         take_index(config, &reading, &map->children[i]);
     }
+}
+
+bool rf_indexes_config_warn(const struct rf_table_config *config, uint32_t n_owners,
+                            char ret_notice[320])
+{
+    for (uint32_t i = 0; i < config->n_indexes && n_owners > OWNERS_MAX; i++) {
+        if (!config->index_list[i].by_group) {
+            snprintf(
+                ret_notice, 320,
+                "each query on the index '%s' asks all %u nodes, and more nodes add no capacity "
+                "for it; with key groups and `scope: group`, a query asks only the replicas of one group",
+                config->index_list[i].name, n_owners);
+            return true;
+        }
+    }
+    return false;
 }
 
 const struct rf_index_config *rf_index_config_find(const struct rf_table_config *config,

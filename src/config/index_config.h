@@ -12,6 +12,11 @@
 void rf_indexes_config_take(struct rf_table_config *config, struct rf_document *document,
                             struct rf_problems *problems);
 
+/* Writes a warning to ret_notice if an index lacks `scope: group` although the cluster is large. Returns whether it has.
+ * @param n_owners the number of nodes that own data */
+bool rf_indexes_config_warn(const struct rf_table_config *config, uint32_t n_owners,
+                            char ret_notice[320]);
+
 /* Returns the index with this name, or NULL. */
 const struct rf_index_config *rf_index_config_find(const struct rf_table_config *config,
                                                    const char                   *name);

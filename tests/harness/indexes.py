@@ -4,6 +4,7 @@ import shutil
 
 from harness.cluster import until
 from harness.plugins import PLUGINS, compile_plugin
+from harness.preload import preloaded
 
 # Indexes an item by its first byte, or its last one with the option `last`. It crashes on values that begin with "!", gives those that begin
 # with "*" more terms than an item may have, and answers every query with the term "a".
@@ -15,7 +16,7 @@ static int32_t terms(const struct rf_index_in *in, struct rf_index_out *out)
 {
     const struct options *options = in->options;
     if (in->value.size == 0) return RF_OK;
-    if (in->value.data[0] == '!') %(on_bang)s;
+    if (in->value.data[0] == '!') __builtin_trap();
     for (uint32_t i = 0; in->value.data[0] == '*' && i < 40000; i++) rf_term(out, &i, sizeof(i));
     return rf_term(out, in->value.data + (options->last ? in->value.size - 1 : 0), %(size)d);
 }
@@ -24,19 +25,21 @@ RF_INDEX_PLUGIN("index-byte", "%(version)s", .format = %(format)d, .terms = term
 """
 
 
-def install_byte_plugin(plugins, **changes):
-    fields = {"version": "1.0.0", "format": 1, "size": 1, "on_bang": "__builtin_trap()", **changes}
-    compile_plugin(plugins / "index-byte.so", BYTE_PLUGIN % fields)
+def install_byte_plugin(cluster, **changes):
+    """Builds it once, and copies it to the plugin directories of all nodes."""
+    fields = {"version": "1.0.0", "format": 1, "size": 1, **changes}
+    plugin = compile_plugin(cluster.dir / "index-byte.so", BYTE_PLUGIN % fields)
+    for node in cluster.nodes:
+        shutil.copy(plugin, node.dir / "plugins")
 
 
 def give_plugin_dirs(cluster):
-    """For a cluster that has not started: each node gets its own copy of the shipped plugins, with index-byte. Returns the directories."""
-    folders = [shutil.copytree(PLUGINS, node.dir / "plugins") for node in cluster.nodes]
-    for node, folder in zip(cluster.nodes, folders, strict=True):
+    """For a cluster that has not started: each node gets its own copy of the shipped plugins, with index-byte."""
+    for node in cluster.nodes:
+        folder = shutil.copytree(PLUGINS, node.dir / "plugins")
         folder.chmod(0o755)
-        install_byte_plugin(folder)
         node.configure({"plugins.dir": f'"{folder}"'})
-    return folders
+    install_byte_plugin(cluster)
 
 
 def definition(table, *lines):
@@ -80,3 +83,39 @@ def put_orders(node, table, n):
     for i in range(n):
         order = {"status": "done" if i % 10 else "open", "total": 1000 - i}
         assert node.put(f"o{i:03}", json.dumps(order), table=table, w=3).status_code == 201
+
+
+GATED_INDEX_FILES = """#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int open(const char *path, int flags, ...) {
+    __builtin_va_list more;
+    __builtin_va_start(more, flags);
+    int mode = (flags & O_CREAT) != 0 ? __builtin_va_arg(more, int) : 0;
+    __builtin_va_end(more);
+    if ((flags & O_CREAT) != 0 && strstr(path, ".idx") != NULL) {
+        while (access(getenv("RINGFORT_HOLD"), F_OK) == 0) usleep(10000);
+        if (access(getenv("RINGFORT_FAIL"), F_OK) == 0) return errno = EIO, -1;
+    }
+    return syscall(SYS_openat, AT_FDCWD, path, flags, mode);
+}
+"""
+
+
+def gate_index_files(cluster, nodes):
+    """Restarts the nodes, and returns two paths. While the first exists, creating an index file blocks. While the second does, it fails."""
+    hold, fail = cluster.dir / "hold", cluster.dir / "fail"
+    with preloaded(cluster.dir, GATED_INDEX_FILES, RINGFORT_HOLD=hold, RINGFORT_FAIL=fail):
+        for node in nodes:
+            node.stop()
+            node.start()
+    cluster.settle()
+    return hold, fail
+
+
+def problems(node):
+    return {one["code"]: one for one in node.request("GET", "/admin/v1/health").json()["problems"]}

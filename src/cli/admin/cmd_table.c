@@ -53,6 +53,14 @@ static void print_key_groups(const json_t *groups)
     }
 }
 
+static void print_indexes(const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        printf("%s%s%s", i == 0 ? "  indexes: " : ", ", json_string_value(json_array_get(names, i)),
+               i + 1 == json_array_size(names) ? "\n" : "");
+    }
+}
+
 static int run_table_ls(struct rf_cli *cli)
 {
     json_t *root = NULL, *table = NULL;
@@ -65,6 +73,7 @@ static int run_table_ls(struct rf_cli *cli)
             printf("%-24s %s\n", rf_cli_text(table, "name"),
                    file ? "definition files of the nodes" : "ringfort table apply");
             print_key_groups(json_object_get(table, "key_groups"));
+            print_indexes(json_object_get(table, "indexes"));
             if (rf_cli_is_true(table, "file_ignored")) {
                 printf("  ! this node's table definition file differs, and is ignored\n");
             }

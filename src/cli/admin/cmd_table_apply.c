@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/admin/cmd_cluster.h"
+#include "cli/admin/cmd_table_indexes.h"
 #include "cli/admin/table_diff.h"
 #include "cli/command/command.h"
 #include "cli/command/request.h"
@@ -12,18 +13,21 @@
 #include "ring/map_tables.h"
 
 struct loading {
-    json_t            *tables; /* a list of {name, definition} */
+    json_t            *tables; /* a list of {name, definition, has_indexes} */
     struct rf_problems problems;
 };
 
 static struct {
-    bool ignores_replication;
+    bool ignores_replication, skips_waiting;
 } options;
 
 static const struct rf_cli_option option_table[] = {
     {"ignore-replication", NULL,
      "ignore the `replication` of each table, so that the definition files of a larger cluster work on one node",
      .flag = &options.ignores_replication, .stands_apart = true},
+    {"no-wait", NULL,
+     "return as soon as the tables are defined; do not wait until rows have moved and indexes are built",
+     .flag = &options.skips_waiting, .stands_apart = true},
     {0},
 };
 
@@ -34,7 +38,8 @@ static void keep_text(struct loading *loading, const struct rf_table_file *file,
         rf_problem_in(&loading->problems, file->path,
                       "the definition of the table %s has more than 16 KiB", file->config->table);
     } else if (json_array_append_new(loading->tables,
-                                     json_pack("{s:s,s:s%}", "name", file->config->table,
+                                     json_pack("{s:s,s:b,s:s%}", "name", file->config->table,
+                                               "has_indexes", file->config->n_indexes != 0,
                                                "definition", (const char *)text.data, text.size)) !=
                0) {
         rf_problem_in(&loading->problems, file->path, "cannot read the file as UTF-8 text");
@@ -109,8 +114,12 @@ static void print_differences(json_t *differences)
     size_t  i = 0;
     json_t *one = NULL;
     json_array_foreach (differences, i, one) {
+        const char *effect = rf_cli_text_or_empty(one, "effect");
         printf("  %s: %s -> %s\n", rf_cli_text(one, "setting"), rf_cli_text(one, "cluster"),
                rf_cli_text(one, "file"));
+        if (effect[0] != 0) {
+            printf("    %s\n", effect);
+        }
     }
 }
 
@@ -168,7 +177,7 @@ static int apply(struct rf_cli *cli, json_t *table, json_t *results)
     code = code == RF_EXIT_OK ? ask(cli, "PUT", table, false, &answer) : code;
     take_fitted(table, answer);
     print_notice(table, answer);
-    if (code == RF_EXIT_OK && rf_cli_is(answer, "state", "moving")) {
+    if (code == RF_EXIT_OK && rf_cli_is(answer, "state", "moving") && !options.skips_waiting) {
         code = follow_copies(cli, table, answer);
     }
     if (code == RF_EXIT_OK) {
@@ -178,10 +187,12 @@ static int apply(struct rf_cli *cli, json_t *table, json_t *results)
                              : json_array_size(differences) != 0 ? "changed"
                                                                  : "unchanged";
         if (!cli->json) {
-            printf("table %s %s: it is defined%s\n", rf_cli_text(table, "name"), result,
-                   rf_cli_is(answer, "state", "done")
-                       ? " on all nodes"
-                       : "; not every node has the change yet, but will get it");
+            printf(
+                "table %s %s: it is defined%s\n", rf_cli_text(table, "name"), result,
+                rf_cli_is(answer, "state", "done") ? " on all nodes"
+                : rf_cli_is(answer, "state", "moving")
+                    ? "; its rows are being copied, and `ringfort cluster status` shows the progress"
+                    : "; not every node has the change yet, but will get it");
             print_differences(differences);
         }
         json_object_set_new(answer, "result", json_string(result));
@@ -215,6 +226,14 @@ static int run_table_apply(struct rf_cli *cli)
             print_stop(tables, i);
         }
     }
+    /* All tables are defined first, so that their indexes are built at the same time. */
+    for (size_t i = 0; code == RF_EXIT_OK && i < json_array_size(tables); i++) {
+        json_t *table = json_array_get(tables, i);
+        if (rf_cli_is_true(table, "has_indexes") && !options.skips_waiting) {
+            fflush(stdout);
+            code = rf_cli_await_indexes(cli, rf_cli_text(table, "name"));
+        }
+    }
     code = code == RF_EXIT_OK && cli->json ? print_results(results) : code;
     json_decref(tables);
     json_decref(results);
@@ -223,7 +242,7 @@ static int run_table_apply(struct rf_cli *cli)
 
 RF_COMMAND(
     table_apply, .name = "table apply", .words = {"FILE...", 1, 1024}, .asks = RF_ANY_NODE,
-    .run = run_table_apply, .options = option_table, .takes = "ignore-replication",
+    .run = run_table_apply, .options = option_table, .takes = "ignore-replication no-wait",
     .help = "create or alter tables from definition files, on all nodes; '-' is standard input",
     .example = "table apply carts.yaml");
 

@@ -1,6 +1,8 @@
 #include "cli/admin/table_diff.h"
 
-#include "config/table_config.h"
+#include <stdio.h>
+
+#include "config/index_config.h"
 #include "config/tree_text.h"
 #include "http/json.h"
 
@@ -37,6 +39,68 @@ static void add_difference(json_t *list, const char *setting, const char *in_clu
                                           in_cluster, "file", in_file));
 }
 
+/* Adds a difference if the two texts differ, and returns whether they do. Frees both. */
+static bool add_if_different(json_t *list, const char *setting, struct rf_buf *before,
+                             struct rf_buf *after)
+{
+    bool differs = !before->failed && !after->failed && before->data != NULL &&
+                   after->data != NULL && !rf_slice_eq(rf_buf_slice(before), rf_buf_slice(after));
+    if (differs) {
+        add_difference(list, setting, (const char *)before->data, (const char *)after->data);
+    }
+    rf_buf_fini(before);
+    rf_buf_fini(after);
+    return differs;
+}
+
+/* Appends an index as a definition file would have it, in the short form if there is one, followed by a NUL. @param index NULL is written as "none" */
+static void write_index(const struct rf_index_config *index, struct rf_buf *text)
+{
+    const struct rf_tree *options = index == NULL ? NULL : index->policy.options;
+    if (index == NULL) {
+        rf_buf_append_str(text, "none");
+    } else if (strcmp(index->policy.plugin, RF_DEFAULT_INDEX_PLUGIN) == 0 && !index->by_group &&
+               options != NULL && options->n_children == 1) {
+        rf_buf_append_str(text, options->children[0].text);
+    } else {
+        rf_buf_printf(text, "{plugin: %s", index->policy.plugin);
+        if (options != NULL) {
+            rf_buf_append_str(text, ", options: ");
+            rf_tree_write(options, false, text);
+        }
+        rf_buf_append_str(text, index->by_group ? ", scope: group}" : "}");
+    }
+    rf_buf_append(text, "", 1);
+}
+
+static void compare_index(json_t *list, const struct rf_table_config configs[2], const char *name)
+{
+    const struct rf_index_config *was = rf_index_config_find(&configs[0], name);
+    const struct rf_index_config *is = rf_index_config_find(&configs[1], name);
+    struct rf_buf                 before = {0}, after = {0};
+    char                          setting[RF_NAME_MAX + 16];
+    snprintf(setting, sizeof(setting), "indexes.%.63s", name);
+    write_index(was, &before);
+    write_index(is, &after);
+    if (add_if_different(list, setting, &before, &after) && was != NULL && is != NULL) {
+        json_object_set_new(json_array_get(list, json_array_size(list) - 1), "effect",
+                            json_string("queries on a changed index fail until it is rebuilt"));
+    }
+}
+
+/* Lists each index that is added, changed or dropped. Their order and spelling make no difference. */
+static void compare_indexes(json_t *list, const struct rf_table_config configs[2])
+{
+    for (uint32_t i = 0; i < configs[1].n_indexes; i++) {
+        compare_index(list, configs, configs[1].index_list[i].name);
+    }
+    for (uint32_t i = 0; i < configs[0].n_indexes; i++) {
+        if (rf_index_config_find(&configs[1], configs[0].index_list[i].name) == NULL) {
+            compare_index(list, configs, configs[0].index_list[i].name);
+        }
+    }
+}
+
 json_t *rf_table_diff(struct rf_slice in_cluster, struct rf_slice in_file)
 {
     struct rf_problems     problems = {0};
@@ -51,16 +115,14 @@ json_t *rf_table_diff(struct rf_slice in_cluster, struct rf_slice in_file)
         add_difference(list, "definition", "one that this program cannot read", "another one");
     }
     for (uint32_t i = 0; read && i < rf_n_table_settings; i++) {
+        if (strcmp(rf_table_settings[i].path, "indexes") == 0) {
+            compare_indexes(list, configs);
+            continue;
+        }
         struct rf_buf before = {0}, after = {0};
         write_value(&rf_table_settings[i], &configs[0], &before);
         write_value(&rf_table_settings[i], &configs[1], &after);
-        if (!before.failed && !after.failed && before.data != NULL && after.data != NULL &&
-            !rf_slice_eq(rf_buf_slice(&before), rf_buf_slice(&after))) {
-            add_difference(list, rf_table_settings[i].path, (const char *)before.data,
-                           (const char *)after.data);
-        }
-        rf_buf_fini(&before);
-        rf_buf_fini(&after);
+        (void)add_if_different(list, rf_table_settings[i].path, &before, &after);
     }
     rf_document_free(&documents[0]);
     rf_document_free(&documents[1]);

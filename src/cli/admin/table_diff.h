@@ -6,8 +6,8 @@
 
 #include "base/slice.h"
 
-/* Returns a list of {"setting", "cluster", "file"}, with both values as a definition file would spell them. The caller releases the list.
- * Comments, order and spelling are ignored, except within the options of plugins, whose types are not known here. */
+/* Returns a list of {"setting", "cluster", "file"}, with both values as a definition file would spell them. A changed index also has "effect", a warning.
+ * The caller releases the list. Comments, order and spelling are ignored, except within the options of plugins, whose types are not known here. */
 json_t *rf_table_diff(struct rf_slice in_cluster, struct rf_slice in_file);
 
 #endif

@@ -73,6 +73,7 @@ static const uint8_t of_node[] = {RF_NODE_NOT_FOUND, RF_STARTING, 0};
 static const uint8_t of_stop[] = {RF_BAD_QUERY, RF_NODE_NOT_FOUND,     RF_TABLE_NOT_FOUND,
                                   RF_STARTING,  RF_QUORUM_UNAVAILABLE, 0};
 static const uint8_t of_stats[] = {RF_TABLE_NOT_FOUND, 0};
+static const uint8_t of_indexes[] = {RF_BAD_QUERY, RF_TABLE_NOT_FOUND, 0};
 static const uint8_t of_reload[] = {RF_BAD_QUERY, RF_INVALID_VALUE, 0};
 static const uint8_t of_level[] = {RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VALUE, 0};
 static const uint8_t of_compaction[] = {RF_BAD_QUERY, RF_COMPACTION_NOT_FOUND, 0};
@@ -563,6 +564,15 @@ static const struct rf_route list[] = {
      .answer =
          "{\"name\":\"carts\",\"files\":16,\"file_bytes\":1048576,\"file_rows\":9000,\"file_tombstones\":40,\"memtable_bytes\":65536,\"memtable_rows\":120}",
      .errors = of_stats},
+    {RF_HTTP_GET, "/admin/v1/tables/{name}/indexes", RF_RIGHT_MONITOR, RF_CLASS_SMALL, JSON,
+     rf_api_table_indexes, .id = "listIndexStates", .shape = "IndexStateList",
+     .summary = "Get the state of a table's secondary indexes on all nodes",
+     .text =
+         "The node queries all other nodes, and lists those that did not respond in `unreachable`.",
+     .query = "this_node",
+     .answer =
+         "{\"indexes\":[{\"name\":\"by_total\",\"node\":\"n1\",\"state\":\"building\",\"rows\":9000,\"unindexed_rows\":1200}],\"unreachable\":[]}",
+     .errors = of_indexes},
     {RF_HTTP_PUT, "/admin/v1/tables/{name}", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_table_put,
      .exists = rf_api_table_exists, .id = "applyTable", .shape = "Changed", .spreads = true,
      .summary = "Create or alter a table",

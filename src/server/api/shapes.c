@@ -208,13 +208,20 @@ static const struct shape {
      "A node's share of a table, before and after."},
     {"Source", "node! bytes!:int", "A node from which another node streams data."},
     {"Table",
-     "name! source! own_file!:bool incarnation!:int definition key_groups:KeyGroups file_ignored!:bool restoring problem",
+     "name! source! own_file!:bool incarnation!:int definition key_groups:KeyGroups indexes:[text] file_ignored!:bool restoring problem",
      "A table, with its definition as YAML. `restoring` names the backup from which it is being filled."},
     {"TableList", "tables!:[Table]", "All tables."},
     {"TableStats",
      "name! files!:int file_bytes!:int file_rows!:int file_tombstones!:int memtable_bytes!:int memtable_rows!:int storage engine:Engine "
      "largest_groups:[LargeGroup] hottest_groups:[HotKey] hottest_keys:[HotKey]",
      "The statistics of a table on one node."},
+    {"IndexStateList", "indexes!:[IndexState] unreachable!:[text]",
+     "The secondary indexes of a table, sorted by name and then by node."},
+    {"IndexState",
+     "name! node! state! plugin! scope! signature! rows!:int unindexed_rows!:int entries!:int file_bytes!:int skipped_items!:int "
+     "corrupt_files!:int changed_files!:int",
+     "A secondary index on one node. `state` is `ready`, `building`, `stalled`, `too_many_skipped`, `plugin_disabled` or `plugin_missing`. "
+     "Only nodes with the same `signature` can answer a query together. `changed_files` counts index files to which a new build of the plugin gave other entries."},
     {"LargeGroup", "token! " KEY "cut:bool rows!:int bytes!:int too_large!:bool",
      "A key group and its estimated size. Only a role that may read it gets its name; with `cut`, that is only the beginning."},
     {"HotKey", "token! " KEY "cut:bool requests!:int",

@@ -431,6 +431,7 @@ void rf_shard_host_fini(struct rf_shard_host *host)
     rf_mem_free(host->effects);
     rf_mem_free(host->table_bytes);
     rf_buf_fini(&host->published_engines);
+    rf_buf_fini(&host->published_indexes);
     rf_hot_keys_fini(&host->hot_keys);
     rf_blob_drop(host->releases);
     SSL_CTX_free(host->https);

@@ -93,6 +93,7 @@ struct rf_shard_host {
     struct rf_shard_host_stats published;
     struct rf_histogram        published_latencies; /* until rf_shard_host_take_latencies */
     struct rf_buf              published_engines;   /* host/shard/engine_states.h */
+    struct rf_buf              published_indexes;   /* host/shard/index_states.h */
     uint64_t                  *table_bytes; /* by table: this thread's share of its `bytes` */
     struct rf_blob            *releases;    /* host/control/releases.h */
 };

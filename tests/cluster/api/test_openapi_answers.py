@@ -91,6 +91,8 @@ def the_other_calls(probe):
         ask(f"GET {ADMIN}/{kind}/{job}")
         ask(f"DELETE {ADMIN}/{kind}/{job}")
     ask(f"GET {ADMIN}/tables/carts/rows")
+    probe.node.request("PUT", f"{ADMIN}/tables/indexed", data="version: 1\ntable: indexed\nindexes: {by_total: /total}\n").raise_for_status()
+    assert ask(f"GET {ADMIN}/tables/indexed/indexes").json()["indexes"]
     ask(f"DELETE {ADMIN}/tables/carts")
     ask(f"POST {ADMIN}/plan", {"replace": [{"node": "n3", "by": "n4"}]})
     ask(f"DELETE {ADMIN}/plan")

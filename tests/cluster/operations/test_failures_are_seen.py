@@ -16,6 +16,7 @@ from harness.backups import SIBLINGS, write
 from harness.cluster import ROOT, Cluster, Node, Threads, attempt, each, until, user_files
 from harness.data_files import flip
 from harness.edge import Raw
+from harness.indexes import definition, gate_index_files, query
 from harness.metrics import scrape
 from harness.mishaps import launch, set_clock, wipe
 from harness.plugins import add_crashing_plugin, disable_crashing_plugin, take_plugins
@@ -25,6 +26,7 @@ from harness.settings import NO_CHANGE_LOG, NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 from harness.tables import apply, make_table
 
 ALL_REPLICAS = "replication: {n: 4, write_quorum: 4, read_quorum: 4}"
+INDEX = "indexes: {by_a: /a}"
 FULL_DISK = """#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <stdlib.h>
@@ -78,6 +80,10 @@ def put(node, key):
 
 def get(node, key):
     return node.get(key, table="t", consistency="strong")
+
+
+def query_index(node, key):
+    return query(node, "t", "by_a")
 
 
 def batch(node, key):
@@ -162,6 +168,19 @@ def crash_plugin(node, key):
 def remove_plugin(cluster):
     for node in cluster.nodes:
         take_plugins(node, "conflict-siblings")
+
+
+def remove_index_plugin(cluster):
+    for node in cluster.nodes:
+        take_plugins(node, "index-json")
+
+
+def hold_index_build(cluster):
+    hold, _ = gate_index_files(cluster, cluster.nodes)
+    assert cluster.nodes[0].put("k", "{}", table="t", w=4).ok
+    each(lambda node: cluster.ask(node, "flush"), cluster.nodes)
+    hold.touch()
+    assert apply(cluster.nodes[0], definition("t", ALL_REPLICAS, INDEX), "t").ok
 
 
 def remove_first_plugin(cluster):
@@ -279,6 +298,8 @@ CASES = {
     "a missing plugin": Case("RF-QUORUM-UNAVAILABLE", remove_plugin, "table_unusable", "RingfortKeysUnavailable", SIBLINGS, send=batch),
     "a forwarded batch": Case("RF-REPLICA-TIMEOUT", remove_first_plugin, "table_unusable", "RingfortKeysUnavailable", SIBLINGS + ALL_REPLICAS, SHORT_TIMEOUT,
                               send=batch),
+    "an index being built": Case("RF-INDEX-BUILDING", hold_index_build, "index_building", table=ALL_REPLICAS, send=query_index),
+    "a missing index plugin": Case("RF-INDEX-PLUGIN-FAILED", remove_index_plugin, "plugin_problem", "RingfortNodeProblem", INDEX, send=query_index),
     "a full audit disk": Case("RF-AUDIT-BEHIND", fill_audit_disk, "audit_behind", "RingfortAuditBehind", send=batch),
     "a wrong clock": Case("RF-CLOCK-OFFSET", skew_clock, "clock_off", "RingfortClockOff"),
     "load shedding": Case("RF-OVERLOADED", freeze_one, table=ALL_REPLICAS, settings=NO_DEATH | {"limits.max_requests": 1, "limits.request_timeout": "5s"},

@@ -30,13 +30,13 @@ def text_files(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory, text_files):
-    """The cluster has a table with a hook and an engine, one with copies in a second region, and a backup."""
+    """The cluster has a table with a hook and an engine, one with copies in a second region and an index, and a backup."""
     home = tmp_path_factory.mktemp("prometheus")
     with Cluster(settings={"plugins.allow_io": "true"}) as cluster:
         make_table(cluster, "carts", "hooks: [{plugin: hook-changelog}]", "storage: {plugin: storage-memory}")
         for _ in range(2):
             cluster.add("--region", "us")
-        make_table(cluster, "orders", replication("main", main=3, us=2))
+        make_table(cluster, "orders", replication("main", main=3, us=2), "indexes: {by_total: /total}")
         backup("create", "--to", home / "repository", "--metrics-file", text_files[0] / "backup.txt", cluster=cluster)
         job = f"  - {{job_name: node, scrape_interval: 2s, metrics_path: /backup.txt, static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]}}\n"
         with scraped(cluster, home, job) as one:

@@ -96,6 +96,7 @@ static void mistakes_are_explained(void **state)
         {"indexes: {a: email}", "'email' is not a JSON pointer"},
         {"indexes: {a: $.email}", "'$.email' is not a JSON pointer"},
         {"indexes: {a: /total desc}", "'desc' is not a JSON pointer"},
+        {"indexes: {a: /a\xc2\xa0/b}", "a no-break space"},
         {"indexes: {a: /a, /b}", "the field /b stands where a name is expected"},
         {"indexes: {a: {fields: /a, /b}}", "the field /b stands where a name is expected"},
         {"indexes: {a: {options: {fields: /a, /b}}}", "the field /b stands where a name"},
@@ -139,6 +140,23 @@ static void a_table_may_list_no_indexes(void **state)
     }
 }
 
+static void large_clusters_get_a_warning(void **state)
+{
+    struct parsed grouped, mixed;
+    char          notice[320] = "";
+    (void)state;
+    assert_true(
+        parse("key_groups: {delimiter: /}\nindexes: {a: {fields: /a, scope: group}}", &grouped));
+    assert_true(parse("key_groups: {delimiter: /}\nindexes: {a: {fields: /a, scope: group}, b: /b}",
+                      &mixed));
+    assert_false(rf_indexes_config_warn(&grouped.config, 1000, notice));
+    assert_false(rf_indexes_config_warn(&mixed.config, 64, notice));
+    assert_true(rf_indexes_config_warn(&mixed.config, 65, notice));
+    assert_non_null(strstr(notice, "the index 'b' asks all 65 nodes"));
+    free_parsed(&grouped);
+    free_parsed(&mixed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,6 +164,7 @@ int main(void)
         cmocka_unit_test(the_long_form_survives_rewriting),
         cmocka_unit_test(mistakes_are_explained),
         cmocka_unit_test(a_table_may_list_no_indexes),
+        cmocka_unit_test(large_clusters_get_a_warning),
     };
     return cmocka_run_group_tests_name("index_config", tests, NULL, NULL);
 }

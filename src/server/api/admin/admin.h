@@ -96,6 +96,7 @@ void rf_api_rows_write(struct rf_exchange *exchange);
 void rf_api_table_list(struct rf_exchange *exchange);
 void rf_api_table_get(struct rf_exchange *exchange);
 void rf_api_table_stats(struct rf_exchange *exchange);
+void rf_api_table_indexes(struct rf_exchange *exchange);
 bool rf_api_table_exists(const struct rf_exchange *exchange);
 void rf_api_table_put(struct rf_exchange *exchange);
 void rf_api_table_check(struct rf_exchange *exchange);

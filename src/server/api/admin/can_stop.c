@@ -48,6 +48,18 @@ static void put_item(struct rf_buf *body, const char *text)
     rf_json_string(body, rf_slice_str(text));
 }
 
+/* Sets the nodes' abilities for one table, or for none if it is NULL. An index query needs a read quorum of replicas that have built the index, so
+ * the others do not count towards the reads of a table with indexes. */
+static void set_abilities(struct check *check, const struct rf_table *table)
+{
+    for (uint32_t m = 0; m < check->view->ring->n_members; m++) {
+        const struct rf_roll_entry *entry = &check->call.entries[m];
+        bool     lacks_index = entry->lacks_index && table != NULL && table->indexes != NULL;
+        uint32_t lacks = entry->lacks | (lacks_index ? RF_ANSWERS_READS : 0);
+        check->abilities[m] = (uint8_t)(entry->stops ? RF_STOPS : RF_ABLE ^ lacks);
+    }
+}
+
 /* Appends the tables whose requests would fail, and returns whether there are any. */
 static bool put_tables(struct rf_buf *body, struct check *check)
 {
@@ -58,6 +70,7 @@ static bool put_tables(struct rf_buf *body, struct check *check)
         if (check->ignored[t]) {
             continue;
         }
+        set_abilities(check, table);
         struct rf_availability cost =
             rf_availability_cost(check->view, table, check->abilities, check->missed);
         if (cost.lost[RF_OUTAGE_STRONG] + cost.lost[RF_OUTAGE_WRITE] > 0) {
@@ -97,7 +110,9 @@ static bool put_obstacles(struct rf_buf *body, const struct check *check, uint32
             drops
                 ? "has no disk space to save its in-memory tables, so it may only be stopped alone"
             : entry->why != NULL ? entry->why
-                                 : "has missed a restore, and has not received the data yet");
+            : entry->lacks_index
+                ? "cannot answer queries on an index; see `ringfort table indexes TABLE`"
+                : "has missed a restore, and has not received the data yet");
         if (entry->seen_by != NULL && !drops) {
             rf_json_text(body, "seen_by", entry->seen_by);
         }
@@ -140,7 +155,6 @@ static void answer(struct rf_roll_call *call)
     rf_json_open(&body, "nodes", "[");
     for (uint32_t m = 0; m < call->ring->n_members; m++) {
         const struct rf_roll_entry *entry = &call->entries[m];
-        check->abilities[m] = (uint8_t)(entry->stops ? RF_STOPS : RF_ABLE ^ entry->lacks);
         if (entry->stops) {
             put_item(&body, call->ring->members[m].name);
             n_stopping++;
@@ -149,6 +163,7 @@ static void answer(struct rf_roll_call *call)
     rf_json_close(&body, "]");
     bool fails = put_tables(&body, check);
     fails = put_obstacles(&body, check, n_stopping) || fails;
+    set_abilities(check, NULL);
     put_warnings(&body, check);
     rf_json_bool(&body, "can_stop", !fails);
     rf_json_close(&body, "}");

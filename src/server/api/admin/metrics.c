@@ -10,6 +10,7 @@
 #include "server/host/control_host.h"
 #include "server/host/control/reload.h"
 #include "server/api/admin/engines.h"
+#include "server/api/admin/indexes.h"
 #include "server/api/admin/latency_metrics.h"
 #include "server/api/admin/plugins.h"
 #include "server/api/admin/verdict_report.h"
@@ -582,6 +583,7 @@ static void answer_metrics(struct rf_exchange *exchange)
     put_change_log(&body, exchange->host->base.server->change_log);
     rf_api_put_plugin_metrics(&body, exchange->host->base.server);
     rf_api_put_engine_metrics(&body, exchange->host->base.server);
+    rf_api_put_index_metrics(&body, exchange->host->base.server);
     rf_api_put_hook_metrics(&body, exchange->host->base.server);
     rf_api_add_repairs(exchange, &body, true, finish_metrics);
 }

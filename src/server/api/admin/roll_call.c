@@ -81,6 +81,9 @@ static void take_problem(struct rf_roll_call *call, uint16_t from, json_t *probl
             note(&call->entries[m], impairment->lacks, impairment->why, NULL);
         } else if (m == from) {
             call->entries[m].cannot_save |= has_text(problem, "code", "no_room_to_save");
+            call->entries[m].lacks_index |= has_text(problem, "code", "index_building") ||
+                                            has_text(problem, "code", "index_stalled") ||
+                                            has_text(problem, "code", "index_skips_items");
         } else if (m != RF_NO_MEMBER && impairment != NULL && impairment->is_of_others &&
                    !call->entries[from].stops) {
             note(&call->entries[m], impairment->lacks, impairment->why,

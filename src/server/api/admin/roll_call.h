@@ -12,6 +12,7 @@ struct rf_roll_entry {
     bool stops;
     /* The abilities that the node lacks: RF_ANSWERS_READS, RF_TAKES_WRITES. */
     uint8_t     lacks;
+    bool        lacks_index; /* the node cannot answer queries on some secondary index */
     bool        cannot_save; /* stopping the node would lose the rows of its in-memory tables */
     const char *why;         /* a static reason for `lacks`, such as "is down" */
     /* The name of the node that reported `why`, if only that node's view of this one shows the problem; otherwise NULL. Borrowed from the

@@ -6,12 +6,26 @@
 #include "http/json.h"
 #include "server/api/admin/admin.h"
 #include "server/api/admin/body.h"
+#include "server/api/admin/indexes.h"
 #include "server/api/admin/table_stats.h"
 #include "server/api/table_lookup.h"
 #include "server/catalog/audited.h"
 #include "server/http/connection.h"
 
 /* ---- Reading ------------------------------------------------------------------------------ */
+
+static void put_index_names(struct rf_buf *body, const struct rf_table_config *config)
+{
+    if (config->n_indexes == 0) {
+        return;
+    }
+    rf_json_open(body, "indexes", "[");
+    for (uint32_t i = 0; i < config->n_indexes; i++) {
+        rf_json_item(body, "");
+        rf_json_string(body, rf_slice_str(config->index_list[i].name));
+    }
+    rf_json_close(body, "]");
+}
 
 static void put_table(struct rf_buf *body, const struct rf_server_table *table)
 {
@@ -26,6 +40,7 @@ static void put_table(struct rf_buf *body, const struct rf_server_table *table)
         rf_json_string(body, rf_slice(text->data, text->size));
     }
     rf_api_put_key_groups(body, &table->config.groups);
+    put_index_names(body, &table->config);
     rf_json_bool(body, "file_ignored", atomic_load(&table->other_file));
     if (rf_is_restoring(&table->config.restoring)) {
         rf_json_text(body, "restoring", table->config.restoring.backup);
@@ -101,6 +116,14 @@ void rf_api_table_stats(struct rf_exchange *exchange)
     const struct rf_server_table *table = take_table(exchange);
     if (table != NULL) {
         rf_table_stats_answer(exchange, table);
+    }
+}
+
+void rf_api_table_indexes(struct rf_exchange *exchange)
+{
+    const struct rf_server_table *table = take_table(exchange);
+    if (table != NULL) {
+        rf_api_answer_indexes(exchange, table);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "server/catalog/degraded.h"
 #include "server/host/control_host.h"
 #include "server/host/shard/engine_states.h"
+#include "server/host/shard/index_states.h"
 #include "server/host/shard/missing_data.h"
 #include "server/host/control/reload.h"
 #include "server/host/shard/stats.h"
@@ -131,6 +132,21 @@ static bool can_save_volatile(struct rf_server *server)
     return disk.total_bytes == 0 || bytes <= disk.free_bytes;
 }
 
+/* A missing or disabled index plugin is not among these, because it raises RF_ALARM_PLUGIN. */
+static uint32_t index_alarms(struct rf_server *server, const struct rf_server_table *table)
+{
+    struct rf_index_report reports[RF_INDEXES_MAX];
+    uint32_t               alarms = 0;
+    rf_index_states_find(server, table, reports);
+    for (uint32_t i = 0; i < table->config.n_indexes; i++) {
+        alarms |= (reports[i].state == RF_INDEX_IS_BUILDING ? RF_ALARM_INDEX_BUILDING : 0) |
+                  (reports[i].state == RF_INDEX_IS_STALLED ? RF_ALARM_INDEX_STALLED : 0) |
+                  (reports[i].state == RF_INDEX_SKIPS_TOO_MANY ? RF_ALARM_INDEX_SKIPS : 0) |
+                  (reports[i].status.changed_files != 0 ? RF_ALARM_INDEX_CHANGED : 0);
+    }
+    return alarms;
+}
+
 static void add_table_alarms(struct rf_figures *figures, const struct rf_control_host *host)
 {
     struct rf_server             *server = host->base.server;
@@ -150,6 +166,7 @@ static void add_table_alarms(struct rf_figures *figures, const struct rf_control
             !can_save && table->view.is_volatile && status.bytes != 0 ? RF_ALARM_ENGINE_UNSAVED : 0;
         alarm.alarms |=
             rf_repairs_has_given_up(&host->repairs, alarm.table) ? RF_ALARM_ENGINE_LOST : 0;
+        alarm.alarms |= index_alarms(server, table);
         if (rf_catalog_is_unusable(table, host->view)) {
             alarm.alarms |= RF_ALARM_TABLE_UNUSABLE;
             alarm.severe |= table->problem[0] != 0 ? RF_ALARM_TABLE_UNUSABLE : 0;

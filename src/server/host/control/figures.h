@@ -52,11 +52,15 @@ enum rf_figure {
 #define RF_ALARM_ABSTAINS 0x100000u
 #define RF_ALARM_TOKEN 0x200000u
 #define RF_ALARM_CLIENT_CERTIFICATE 0x400000u
+#define RF_ALARM_INDEX_CHANGED 0x800000u
 #define RF_ALARM_REQUESTS_FAIL 0x1000000u   /* failures.h */
 #define RF_ALARM_REQUESTS_OUTAGE 0x2000000u /* only together with RF_ALARM_REQUESTS_FAIL */
 #define RF_ALARM_TABLE_UNUSABLE 0x4000000u
 #define RF_ALARM_AUDIT_DIVERTED 0x8000000u
 #define RF_ALARM_AUDIT_NO_TABLE 0x10000000u
+#define RF_ALARM_INDEX_BUILDING 0x20000000u
+#define RF_ALARM_INDEX_STALLED 0x40000000u
+#define RF_ALARM_INDEX_SKIPS 0x80000000u
 /* The upper 32 bits of RF_FIGURE_ALARMS hold facts that are not problems. */
 #define RF_FACT_AUDITS (UINT64_C(1) << 32)
 #define RF_FACT_DATA_MISSING (UINT64_C(1) << 33) /* host/shard/missing_data.h */
@@ -69,7 +73,7 @@ static_assert(RF_RC_COUNT <= 256 && RF_FACT_LIMITS_SHIFT + RF_LIMITS < 64);
 /* The alarms that concern one table. */
 struct rf_table_alarm {
     uint64_t table;
-    uint32_t alarms; /* RF_ALARM_ENGINE_… and RF_ALARM_TABLE_UNUSABLE */
+    uint32_t alarms; /* RF_ALARM_ENGINE_…, RF_ALARM_INDEX_… and RF_ALARM_TABLE_UNUSABLE */
     /* The engine alarms that apply to most of the table's storage partitions. Also RF_ALARM_TABLE_UNUSABLE if the node is no replica of the table,
      * because it could not load it. With a disabled plugin, it only stops coordinating requests. */
     uint32_t severe;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "config/index_config.h"
 #include "config/tree_text.h"
 #include "core/request_id.h"
 #include "io/clock.h"
@@ -232,7 +233,8 @@ enum rf_rc rf_table_change_check(struct rf_control_host *host, struct rf_table_c
         ret_command->entry = (struct rf_map_entry){0};
         rc = RF_CONFLICT;
     }
-    if (rc == RF_OK && change->notice[0] == 0) {
+    if (rc == RF_OK && change->notice[0] == 0 &&
+        !rf_indexes_config_warn(&def->config, n_owners, change->notice)) {
         (void)rf_region_is_vital(&def->config, change->notice);
     }
     if (rc == RF_OK && change->round == 0 && rf_table_changes_plugins(catalog, def)) {

@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "server/catalog/tables.h"
 #include "server/host/shard/engine_states.h"
+#include "server/host/shard/index_states.h"
 #include "server/host/shard/missing_data.h"
 
 static void log_counters(struct rf_shard_host *host, const struct rf_shard_stats *stats)
@@ -64,6 +65,7 @@ void rf_shard_host_publish_stats(struct rf_shard_host *host)
 {
     publish_sizes(host);
     rf_engine_states_publish(host);
+    rf_index_states_publish(host);
     rf_missing_data_check(host);
     rf_large_groups_look(&host->large_groups, host->store, &host->base.server->catalog.tables,
                          rf_clock_now().mono_us);
