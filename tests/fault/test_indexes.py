@@ -120,7 +120,7 @@ def test_after_a_join_a_lost_disk_a_departure_and_a_restore(tmp_path):
         model.check(cluster.nodes, table="restored")
 
 
-@pytest.mark.settings(SHORT_DEATH, {"storage.memtable": "1MiB"})
+@pytest.mark.settings(SHORT_DEATH, {"storage.memtable": "256KiB"})
 def test_acknowledged_writes_are_found_while_nodes_are_killed():
     """One client moves items between two terms, and queries after each write. Flushes and compactions run when the nodes die."""
     with Cluster(4) as cluster:
