@@ -44,7 +44,7 @@ def command_line_page() -> list[str]:
         parts.append(f".SS {roff(topic)}")
         for command in commands:
             asks = f" Asks {command.asks}." if command.asks else ""
-            parts += [entry(f"ringfort {command.name} {command.words}".strip(), prose(reference.sentence(command.help) + asks)),
+            parts += [entry(f"ringfort {command.name} {command.words}".strip(), prose(f"{reference.sentence(command.help)}{asks} {command.details}".strip())),
                       ".RS", *option_entries(command.options)]
             parts += [".PP", "Example: " + roff(f"ringfort {command.example}")] if command.example else []
             parts.append(".RE")

@@ -260,6 +260,7 @@ class Command:
     options: list[Option]  # without those of all commands that ask a node
     help: str
     example: str
+    details: str  # a further paragraph, or ""
 
 
 def read_options(path: str, array: str) -> dict[str, Option]:
@@ -289,7 +290,8 @@ def read_command(path: str, members: str, topic: str) -> Command:
     if unknown := set(takes) - set(known):
         sys.exit(f"{path}: '{texts['name']}' takes options that its table lacks: {' '.join(unknown)}")
     asks = {"RF_NO_NODE": "", "RF_ONE_NODE": "one node", "RF_ANY_NODE": "any node"}[names.get("asks", "RF_NO_NODE")]
-    return Command(texts["name"], texts.get("words", ""), topic, asks, [known[name] for name in takes], texts["help"], texts["example"])
+    details = " ".join(texts.get("details", "").split())
+    return Command(texts["name"], texts.get("words", ""), topic, asks, [known[name] for name in takes], texts["help"], texts["example"], details)
 
 
 def commands() -> list[Command]:
@@ -313,7 +315,7 @@ def cli_page() -> str:
         usage = f"`{command.name} {command.words}`\n\n" if command.words else ""
         options = "".join(f"* `{one.usage}`: {sentence(one.help)}\n" for one in command.options)
         return (f"### {command.name}\n{usage}{sentence(command.help)}{CONNECTS[command.asks]} For example:\n\n"
-                f"```sh\nringfort {command.example}\n```\n" + (options and f"\n{options}"))
+                f"```sh\nringfort {command.example}\n```\n" + (command.details and f"\n{command.details}\n") + (options and f"\n{options}"))
 
     parts = [CLI, option_table(server_options()), PROFILES, "## Exit codes\n" + table(["code", "meaning"], map(list, EXIT_CODES.items()))]
     for topic, group in itertools.groupby(commands(), lambda command: command.topic):

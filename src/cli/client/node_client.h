@@ -29,8 +29,8 @@ struct rf_node_request {
     bool                is_serial;     /* with is_repeatable: attempts must not overlap */
     /* The table was just created, so 404 and 409 may only mean that a node does not know it yet. */
     bool needs_new_table;
-    bool is_for_item; /* a request for one item, retried as docs/clients.md describes */
-    bool is_of_feed;  /* a change feed request: read-only, although it is a POST */
+    bool is_for_item;  /* a request for one item, retried as docs/clients.md describes */
+    bool is_read_only; /* a POST that changes nothing: a change feed request or an index query */
     /* Distinguishes a complete successful body from a proxy's page or a truncated body. If NULL, the body must be a JSON object. */
     bool (*is_whole)(struct rf_slice body);
 };

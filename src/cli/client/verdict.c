@@ -83,7 +83,7 @@ static struct rf_try_verdict judge_problem(const struct rf_node_request *request
     };
     if (retryable != NULL ? json_is_true(retryable) : may_pass(status) || is_early) {
         verdict.ending = is_out ? RF_TRY_NODE_IS_OUT : RF_TRY_NODE_FAILED;
-    } else if (strcmp(request->call.method, "GET") == 0 || request->is_of_feed ||
+    } else if (strcmp(request->call.method, "GET") == 0 || request->is_read_only ||
                is_remembered(&request->call, problem) || has(problem, "write_outcome", "applied")) {
         verdict.ending = RF_TRY_DECIDED;
     }

@@ -58,7 +58,7 @@ static int ask(struct rf_transfer *transfer, const char *target, struct rf_slice
     struct rf_node_client *client = &transfer->client;
     struct rf_node_request request = {{.method = "POST", .target = target, .body = body},
                                       .is_repeatable = true,
-                                      .is_of_feed = true,
+                                      .is_read_only = true,
                                       .is_whole = is_page};
     bool is_first = client->policy.rounds == 1, is_answered = rf_node_client_send(client, &request);
     client->policy.rounds = options.once ? ONCE_ROUNDS : RF_ENDLESS;

@@ -7,11 +7,10 @@
 #include "cli/command/request.h"
 #include "cli/items/cmd_item.h"
 #include "cli/items/export.h"
+#include "cli/items/pages.h"
 #include "cli/items/transfer.h"
 #include "cli/term/output.h"
-#include "http/base64.h"
 
-#define PAGE_MAX 1000L
 /* A long-poll time below RF_TRANSFER_LATE_MS, so that a missing response reveals a hung node. */
 #define WAIT_S 2u
 
@@ -45,56 +44,6 @@ static const struct rf_cli_option option_table[] = {
     {0},
 };
 
-/* ---- Items as text ------------------------------------------------------------------------ */
-
-/* Prints bytes with line breaks and tabs escaped, so that an item takes one line. Standard output escapes the other control characters itself. */
-static void print_bytes(const uint8_t *bytes, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        if (bytes[i] == '\n' || bytes[i] == '\t' || bytes[i] == '\r') {
-            printf("\\u%04x", bytes[i]);
-        } else {
-            putchar(bytes[i]);
-        }
-    }
-}
-
-static struct rf_slice slice_of(const json_t *text)
-{
-    return rf_slice(json_string_value(text), json_string_length(text));
-}
-
-static void print_base64(const json_t *text)
-{
-    size_t   size = 0;
-    uint8_t *bytes = malloc(json_string_length(text) + 4);
-    if (bytes != NULL && rf_ok(rf_base64_decode(slice_of(text), bytes, &size))) {
-        print_bytes(bytes, size);
-    }
-    free(bytes);
-}
-
-/* Prints the key, and then each value after a tab. */
-static void print_item(const json_t *item)
-{
-    const json_t *key = json_object_get(item, "key");
-    const json_t *siblings = json_object_get(item, "siblings");
-    if (key != NULL) {
-        print_bytes(slice_of(key).data, slice_of(key).size);
-    } else {
-        print_base64(json_object_get(item, "key_b64"));
-    }
-    for (size_t i = 0; i < (json_is_array(siblings) ? json_array_size(siblings) : 1); i++) {
-        const json_t *value =
-            json_object_get(json_is_array(siblings) ? json_array_get(siblings, i) : item, "value");
-        if (value != NULL) {
-            putchar('\t');
-            print_base64(value);
-        }
-    }
-    putchar('\n');
-}
-
 /* ---- Requests ----------------------------------------------------------------------------- */
 
 static bool has_range(void)
@@ -127,79 +76,23 @@ static void add_range(struct rf_buf *target)
     rf_target_add(target, "&consistency=", options.eventual ? "eventual" : NULL);
 }
 
-/* Sends a GET, and then truncates `target` to `from` bytes. Returns the exit code. With
- * RF_EXIT_OK, *ret_root is the body, or NULL if there is none. */
-static int get(struct rf_transfer *transfer, struct rf_buf *target, size_t from, json_t **ret_root)
+/* Returns as rf_transfer_send does. */
+static int send_get(struct rf_transfer *transfer, struct rf_buf *target)
 {
     rf_buf_append(target, "", 1);
-    int code = target->failed ? RF_EXIT_FAILED
-                              : rf_transfer_send(transfer, "GET", (const char *)target->data,
-                                                 rf_slice(NULL, 0));
-    target->size = from;
-    if (code == RF_EXIT_OK) {
-        *ret_root = rf_cli_parse(&transfer->client.result);
-        rf_transfer_warn(transfer, json_string_value(json_object_get(*ret_root, "warning")));
-    }
-    return code;
+    return target->failed
+               ? RF_EXIT_FAILED
+               : rf_transfer_send(transfer, "GET", (const char *)target->data, rf_slice(NULL, 0));
 }
 
 /* ---- ls ----------------------------------------------------------------------------------- */
 
-/* Prints one page of a listing. With -o json, all pages form one object, which is streamed as they arrive. */
-static void print_page(struct rf_transfer *transfer, const json_t *page, bool json)
+static int ask_page(struct rf_transfer *transfer, struct rf_buf *target, long limit,
+                    const char *cursor)
 {
-    const json_t *items = json_object_get(page, "items");
-    if (options.count) {
-        transfer->items += json_array_size(items);
-        rf_transfer_show(transfer);
-        return;
-    }
-    for (size_t i = 0; i < json_array_size(items); i++, transfer->items++) {
-        if (json) {
-            fputs(transfer->items == 0 ? "" : ",", stdout);
-            json_dumpf(json_array_get(items, i), stdout, JSON_COMPACT);
-        } else {
-            print_item(json_array_get(items, i));
-        }
-    }
-}
-
-static int list_pages(struct rf_transfer *transfer, struct rf_buf *target)
-{
-    struct rf_cli *cli = transfer->cli;
-    size_t         fixed = target->size;
-    bool           json = cli->json;
-    json_t        *page = NULL;
-    const char    *cursor = NULL;
-    int            code = RF_EXIT_OK;
-    long           left = options.limit == 0 ? LONG_MAX : options.limit;
-    do {
-        rf_buf_append_str(target, "&limit=");
-        rf_buf_append_u64(target, (uint64_t)(left < PAGE_MAX ? left : PAGE_MAX));
-        rf_target_add(target, "&cursor=", cursor);
-        json_decref(page);
-        page = NULL;
-        code = get(transfer, target, fixed, &page);
-        if (code != RF_EXIT_OK || transfer->client.result.status != 200) {
-            code = code != RF_EXIT_OK ? code : rf_cli_problem(cli, &transfer->client.result);
-            break;
-        }
-        /* The JSON object has been opened, so disable JSON output for errors, which would print a second object. */
-        if (cli->json && !options.count) {
-            fputs("{\"items\":[", stdout);
-            cli->json = false;
-        }
-        print_page(transfer, page, json);
-        left -= (long)json_array_size(json_object_get(page, "items"));
-        cursor = json_string_value(json_object_get(page, "cursor"));
-    } while (cursor != NULL && left > 0 && ferror(stdout) == 0);
-    if (options.count && code == RF_EXIT_OK) {
-        printf(json ? "{\"count\":%llu}\n" : "%llu\n", (unsigned long long)transfer->items);
-    } else if (json && !cli->json) {
-        printf("],\"complete\":%s}\n", code == RF_EXIT_OK && cursor == NULL ? "true" : "false");
-    }
-    json_decref(page);
-    return code;
+    rf_buf_printf(target, "&limit=%ld", limit);
+    rf_target_add(target, "&cursor=", cursor);
+    return send_get(transfer, target);
 }
 
 static int run_ls(struct rf_cli *cli)
@@ -213,7 +106,7 @@ static int run_ls(struct rf_cli *cli)
     rf_transfer_set_interactive(&transfer);
     options.values = options.values && !options.count;
     add_range(&target);
-    code = list_pages(&transfer, &target);
+    code = rf_pages_print(&transfer, ask_page, &target, options.limit, options.count);
     rf_transfer_fini(&transfer);
     rf_buf_fini(&target);
     return code;
@@ -259,7 +152,7 @@ static void print_change(struct watch *watch, const char *event, json_t *item)
         (void)rf_cli_print_json(line);
     } else {
         printf("%s\t", event);
-        print_item(item);
+        rf_pages_print_item(item);
     }
 }
 
@@ -326,9 +219,10 @@ static int follow(struct watch *watch, struct rf_buf *target)
     size_t fixed = target->size;
     int    code = RF_EXIT_OK;
     while (code == RF_EXIT_OK && !is_done(watch)) {
-        json_t *root = NULL;
         rf_target_add(target, "&after=", watch->after[0] == 0 ? NULL : watch->after);
-        code = get(&watch->transfer, target, fixed, &root);
+        code = send_get(&watch->transfer, target);
+        target->size = fixed;
+        json_t *root = code == RF_EXIT_OK ? rf_transfer_parse_page(&watch->transfer) : NULL;
         code = code == RF_EXIT_OK ? take_answer(watch, root) : code;
         json_decref(root);
         /* After the first response, retry without limit, so that the watch survives an outage of any length. */

@@ -140,8 +140,7 @@ static int delete_pages(struct deletion *deletion, const char *prefix)
             code = rf_cli_problem(transfer->cli, &transfer->client.result);
         }
         if (code == RF_EXIT_OK) {
-            page = rf_cli_parse(&transfer->client.result);
-            rf_transfer_warn(transfer, json_string_value(json_object_get(page, "warning")));
+            page = rf_transfer_parse_page(transfer);
             code = page == NULL ? RF_EXIT_FAILED
                                 : delete_items(deletion, json_object_get(page, "items"));
         }

@@ -62,7 +62,8 @@ int rf_transfer_send(struct rf_transfer *transfer, const char *method, const cha
     struct rf_node_client *client = &transfer->client;
     struct rf_node_request request = {
         {method, target, body, .idempotency_key = transfer->idempotency_key},
-        .is_repeatable = true};
+        .is_repeatable = true,
+        .is_read_only = transfer->is_read_only};
     bool answered = !rf_is_interrupted() && rf_node_client_send(client, &request);
     if (rf_is_interrupted() && (!answered || client->result.status >= 400)) {
         return RF_EXIT_FAILED;
@@ -76,6 +77,13 @@ void rf_transfer_warn(struct rf_transfer *transfer, const char *warning)
         rf_notice("warning: %s", warning);
         transfer->has_warned = true;
     }
+}
+
+json_t *rf_transfer_parse_page(struct rf_transfer *transfer)
+{
+    json_t *page = rf_cli_parse(&transfer->client.result);
+    rf_transfer_warn(transfer, json_string_value(json_object_get(page, "warning")));
+    return page;
 }
 
 int rf_transfer_ask_ring(struct rf_transfer *transfer, const char *table)

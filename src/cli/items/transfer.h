@@ -1,8 +1,9 @@
-/* What export, import, ls and watch have in common: one connection, requests that are repeated, progress, and an orderly end after SIGINT or
+/* What export, import, ls, query and watch have in common: one connection, requests that are repeated, progress, and an orderly end after SIGINT or
  * SIGTERM. Thread: the main one. Blocks: yes. */
 #ifndef RF_CLI_ITEMS_TRANSFER_H
 #define RF_CLI_ITEMS_TRANSFER_H
 
+#include <jansson.h>
 #include <time.h>
 
 #include "cli/command/cli.h"
@@ -16,6 +17,7 @@ struct rf_transfer {
     int                   input;        /* the file that is read, for the progress bar; -1: none */
     uint64_t              items, bytes; /* counted by the command */
     const char           *idempotency_key; /* of the next requests, or NULL */
+    bool                  is_read_only;    /* the requests change nothing, whatever their method */
     bool                  interactive, has_warned;
     time_t                shown; /* when the progress was last printed */
 };
@@ -35,6 +37,8 @@ int rf_transfer_send(struct rf_transfer *transfer, const char *method, const cha
                      struct rf_slice body);
 /* Prints the `warning` of a page, but only the first. @param warning NULL: it has none */
 void rf_transfer_warn(struct rf_transfer *transfer, const char *warning);
+/* Parses the last response, and prints its warning. Returns as rf_cli_parse does. */
+json_t *rf_transfer_parse_page(struct rf_transfer *transfer);
 /* Asks for the members and a table's settings; as rf_transfer_send. */
 int rf_transfer_ask_ring(struct rf_transfer *transfer, const char *table);
 

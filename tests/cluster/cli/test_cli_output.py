@@ -29,14 +29,15 @@ def env(site, tmp_path):
 @pytest.mark.slow
 def test_every_command_prints_one_json_value(site, env, tmp_path):
     """Also when it fails, and when it has nothing else to say."""
-    (tmp_path / "t.yaml").write_text("version: 1\ntable: t\n")
+    (tmp_path / "t.yaml").write_text("version: 1\ntable: t\nindexes: {i: /n}\n")
     (tmp_path / "t2.yaml").write_text("version: 1\ntable: t\nmax_ttl: 1d\n")
     data = site.nodes[0].dir / "data"
     good = f"""version; init c n1=a; cert node n2=b --dir c; cert client app --dir c; cert renew --dir c; cert revoke app --dir c; cert ls --dir c
         cert rotate-ca start --dir c; cert status
         profile save p; profile ls; profile show; profile use p; config check c/n1/ringfort.yaml; config explain limits; config defaults; config show
         config reload; table apply t.yaml; table apply t.yaml; table diff t.yaml; table diff t2.yaml; table ls; table show t; put k v --table t
-        import --table t; get k --table t; ls --table t; watch k --table t --limit 1; export --table t; table stats t; role set r t --allow read; role ls
+        import --table t; get k --table t; ls --table t; query i --table t
+        watch k --table t --limit 1; export --table t; table stats t; role set r t --allow read; role ls
         token create a --role r; token rotate a; token ls; token revoke a; role rm r; token activate --all
         status; health; slow; hints; ring; ring locate k; ring plan; log level info; clock accept
         flush; compaction start; compaction ls; repair pause; repair resume; repair start; repair status; repair history; snapshot create t --name s
