@@ -87,7 +87,7 @@ func (r *response) takeSuccess(asked *request) bool {
 	case "batch":
 		r.outage = outageOf(has.Results)
 		return has.Results != nil
-	case "items":
+	case "items", "query":
 		return bool(has.Items)
 	case "changes":
 		return bool(has.Changes)

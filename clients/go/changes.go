@@ -70,7 +70,7 @@ type feedPage struct {
 func (c *Client) Changes(ctx context.Context, options *ChangesOptions, each func(Change) error) error {
 	o := orZero(options)
 	r := request{operation: "changes", method: http.MethodPost, path: c.tablePath() + "/changes", query: url.Values{"prefix": {o.Prefix}},
-		table: c.table, ofFeed: true, skipsQueue: true}
+		table: c.table, readOnly: true, skipsQueue: true}
 	for cursor, warning := strings.TrimSpace(o.Cursor), ""; ; {
 		if r.body = []byte("{}"); cursor != "" {
 			r.body = marshal(map[string]string{"cursor": cursor})

@@ -36,10 +36,10 @@ type ListOptions struct {
 	Consistency Consistency
 }
 
-// Page is a part of a listing. It may be short or empty, but only the last one has no Cursor.
+// Page is a part of a listing or an index query. It may be short or empty, but only the last one has no Cursor.
 type Page struct {
 	Items []*Item
-	// Cursor leads to the next page. It never expires, and works in other processes too.
+	// Cursor leads to the next page. It works in other processes too, and that of a listing never expires.
 	Cursor string
 }
 
@@ -49,11 +49,31 @@ type wirePage struct {
 	Ordered         bool
 }
 
+func (w *wirePage) page() *Page {
+	page := &Page{Cursor: w.Cursor}
+	for i := range w.Items {
+		page.Items = append(page.Items, w.Items[i].item())
+	}
+	return page
+}
+
+// sendToGroup sends a request to a replica of the key's group, or to any node if the key is empty.
+func (c *Client) sendToGroup(ctx context.Context, key string, r request) (*response, error) {
+	if key != "" {
+		return c.sendToKey(ctx, key, r)
+	}
+	r.table = c.table
+	if err := c.meetMembers(ctx, &r); err != nil {
+		return nil, err
+	}
+	return c.send(ctx, r)
+}
+
 func (c *Client) tablePath() string { return "/api/v1/tables/" + url.PathEscape(c.table) }
 
 // list builds a listing request, and sends it. The page is nil if a long poll ended without a change.
 func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page, version string, err error) {
-	r.table, r.method, r.path = c.table, http.MethodGet, c.tablePath()+"/items"
+	r.method, r.path = http.MethodGet, c.tablePath()+"/items"
 	for name, value := range map[string]string{"prefix": o.Prefix, "start": o.Start, "end": o.End, "cursor": o.Cursor} {
 		if value != "" {
 			r.query.Set(name, value)
@@ -69,12 +89,7 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 	if o.Limit != 0 {
 		r.query.Set("limit", strconv.Itoa(o.Limit))
 	}
-	var answer *response
-	if lowest := cmp.Or(o.Start, o.Prefix); lowest != "" { // this key is in the listing's key group, if it has one
-		answer, err = c.sendToKey(ctx, lowest, r)
-	} else if err = c.meetMembers(ctx, &r); err == nil {
-		answer, err = c.send(ctx, r)
-	}
+	answer, err := c.sendToGroup(ctx, cmp.Or(o.Start, o.Prefix), r) // this key is in the listing's key group, if it has one
 	if err != nil || answer.isUnchanged() {
 		return nil, "", err
 	}
@@ -85,11 +100,7 @@ func (c *Client) list(ctx context.Context, o ListOptions, r request) (page *Page
 	if !body.Ordered && (o.Start != "" || o.End != "" || o.Reverse || (r.query.Has("wait") && o.Limit != 0)) {
 		return nil, "", &Error{Status: 400, Code: "RF-BAD-QUERY", Detail: "the listing is not in order: that needs a table with key_groups, and keys of one group"}
 	}
-	page = &Page{Cursor: body.Cursor}
-	for i := range body.Items {
-		page.Items = append(page.Items, body.Items[i].item())
-	}
-	return page, body.Version, nil
+	return body.page(), body.Version, nil
 }
 
 // Page returns one page of a listing, with at most 1,000 items.
@@ -100,34 +111,45 @@ func (c *Client) Page(ctx context.Context, options *ListOptions) (*Page, error) 
 	return page, err
 }
 
-// pages calls each for the pages of a listing.
-func (c *Client) pages(ctx context.Context, o ListOptions, each func([]*Item) error) error {
-	for left := o.Limit; ; {
-		next := o
-		next.Limit = cmp.Or(left, pageMax)
-		page, err := c.Page(ctx, &next)
+// walkPages calls each for the pages from the cursor on. It never asks for more than the rest of the limit, which is 0 for all items.
+func walkPages(limit int, cursor string, read func(size int, cursor string) (*Page, error), each func([]*Item) error) error {
+	for left := limit; ; {
+		page, err := read(cmp.Or(left, pageMax), cursor)
 		if err == nil {
 			err = each(page.Items)
 		}
 		if err != nil || page.Cursor == "" || (left != 0 && left <= len(page.Items)) {
 			return err
 		}
-		if o.Cursor = page.Cursor; left != 0 {
+		if cursor = page.Cursor; left != 0 {
 			left -= len(page.Items)
 		}
 	}
 }
 
-// Items calls each for the items of a listing, until that returns an error.
-func (c *Client) Items(ctx context.Context, options *ListOptions, each func(*Item) error) error {
-	return c.pages(ctx, orZero(options), func(items []*Item) error {
+// itemByItem adapts a callback for items to walkPages.
+func itemByItem(each func(*Item) error) func([]*Item) error {
+	return func(items []*Item) error {
 		for _, item := range items {
 			if err := each(item); err != nil {
 				return err
 			}
 		}
 		return nil
-	})
+	}
+}
+
+// pages calls each for the pages of a listing.
+func (c *Client) pages(ctx context.Context, o ListOptions, each func([]*Item) error) error {
+	return walkPages(o.Limit, o.Cursor, func(size int, cursor string) (*Page, error) {
+		o.Limit, o.Cursor = size, cursor
+		return c.Page(ctx, &o)
+	}, each)
+}
+
+// Items calls each for the items of a listing, until that returns an error.
+func (c *Client) Items(ctx context.Context, options *ListOptions, each func(*Item) error) error {
+	return c.pages(ctx, orZero(options), itemByItem(each))
 }
 
 // WatchItems is like Watch for the result of Items, which may have at most 1,000 items and 1 MiB. With a

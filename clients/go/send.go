@@ -39,7 +39,7 @@ type request struct {
 	preparesWrite bool          // it precedes a write, which is not sent if this fails
 	repeatable    bool          // safe to send twice in a row, even without an idempotency key
 	agreed        bool          // an update or a conditional write, which needs Paxos
-	ofFeed        bool          // a change feed request: read-only, although it is a POST
+	readOnly      bool          // a POST that changes nothing: a change feed request or an index query
 	skipsQueue    bool          // it does not count towards MaxConnections
 	isAboutItems  bool          // its response says whether the table accepts client timestamps
 	mayStamp      bool
@@ -48,7 +48,7 @@ type request struct {
 // forProbe copies what a probe needs, since the probe runs in another goroutine.
 func (r *request) forProbe() *request { return &request{table: r.table, credential: r.credential} }
 
-func (r *request) isWrite() bool { return r.method != http.MethodGet && !r.ofFeed }
+func (r *request) isWrite() bool { return r.method != http.MethodGet && !r.readOnly }
 
 // isSafe reports whether two attempts may run concurrently. Without an idempotency key, a second write would count twice, or fail its condition.
 func (r *request) isSafe() bool { return !r.isWrite() || r.header["Idempotency-Key"] != "" }

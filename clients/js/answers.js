@@ -11,7 +11,7 @@
 /** For each route, by the last part of its path: a node's successful response has one of these members.
  * @type {Record<string, string[]>} */
 const MEMBERS = { item: ["version", "context", "siblings"], batch: ["results"], items: ["items"], changes: ["changes"], ring: ["nodes"],
-  probe: ["node"], admin: ["state"] };
+  query: ["items"], probe: ["node"], admin: ["state"] };
 const EXCUSES = ["RF-STARTING", "RF-DRAINING", "RF-NODE-LEFT"];
 
 /** @param {string} text */

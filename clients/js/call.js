@@ -36,14 +36,14 @@ const DOUBT_MS = 300000; // after this long, nodes may have forgotten an idempot
  * @property {number} [waitMs] long-poll time, by which the response may be delayed
  * @property {boolean} [isRepeatable] safe to send twice in a row, even without an idempotency key
  * @property {boolean} [isAgreed] an update or a conditional write, which needs Paxos
- * @property {boolean} [isOfFeed] a change feed request: read-only, although it is a POST
+ * @property {boolean} [isReadOnly] a POST that changes nothing: a change feed request or an index query
  * @property {boolean} [preparesWrite] it precedes a write, which is not sent if this fails
  * @property {boolean} [skipsQueue] it does not count towards maxConnections
  * @property {boolean} [isAboutItems] its response says whether the tables accept client timestamps
  * @property {boolean} [mayStamp] */
 
 /** @param {Request} request */
-export const isWrite = ({ method, isOfFeed }) => method !== "GET" && !isOfFeed;
+export const isWrite = ({ method, isReadOnly }) => method !== "GET" && !isReadOnly;
 
 /** Builds the error for a request without a response.
  * @param {Request} request

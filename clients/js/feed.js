@@ -35,7 +35,7 @@ export async function* readFeed({ send, isClosed, warn, itemOf }, { table, prefi
     let page;
     try {
       const params = { prefix, wait: waitMs ? `${waitMs}ms` : undefined };
-      const answer = await send({ operation: "changes", method: "POST", path, params, json, waitMs, isOfFeed: true, skipsQueue: true, signal }, node ? [node] : []);
+      const answer = await send({ operation: "changes", method: "POST", path, params, json, waitMs, isReadOnly: true, skipsQueue: true, signal }, node ? [node] : []);
       [page, node, inOutage] = [pageOf(answer), answer.node, false];
     } catch (error) {
       if (!(error instanceof RingfortError) || isClosed()) throw error;

@@ -107,6 +107,17 @@ export interface ListOptions {
   signal?: Signal;
 }
 
+export interface QueryOptions extends Pick<ListOptions, "table" | "values" | "signal"> {
+  /** The key group to query, for an index with `scope: group`. */
+  group?: Key;
+  /** In descending order. */
+  reverse?: boolean;
+  /** The maximum number of items. Default: all. Set it if you need only the first few, because each item of a page costs a read. */
+  limit?: number;
+  /** "eventual" needs one replica of each key, which may have missed writes. Default: "strong". */
+  consistency?: "eventual" | "strong";
+}
+
 /** A line of a feed. Between "begin" and "end" come all items that there are, so drop the other keys. Save a cursor together with what came
  * before it; the changes up to its `time`, in milliseconds since the epoch, have come. */
 export type Change =
@@ -227,6 +238,12 @@ export class Client {
   /** One page of what `items` finds: `limit` is 100 by default, and at most 1,000. It may be short or empty, but only the last one has no cursor.
    * A cursor holds for ever, also in other processes. */
   page(options?: ListOptions & { cursor?: string }): Promise<{ items: Item[]; cursor?: string }>;
+  /** The items that match `where` in a secondary index, sorted by the indexed fields. `where` is JSON for the index's plugin, such as
+   * { "/status": "open", "/placed": { gte: "2027-01" } }; without it, all items in the index match. A BigInt is sent exactly.
+   * An undefined member, NaN, and a whole Number that may have been rounded throw a TypeError. */
+  query(index: string, where?: unknown, options?: QueryOptions): AsyncGenerator<Item, void>;
+  /** One page of what `query` finds, with the same limits as `page`. A cursor needs the same `where`, `group` and `reverse`. */
+  queryPage(index: string, where?: unknown, options?: QueryOptions & { cursor?: string }): Promise<{ items: Item[]; cursor?: string }>;
   /** Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay. */
   deletePrefix(prefix: Key, options?: { table?: string; signal?: Signal }): Promise<number>;
   /** The last state of every key that changes, at least once. Without a `cursor`, or when the nodes' logs no longer reach back to it, the table is

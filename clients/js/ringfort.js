@@ -53,7 +53,7 @@ function toBytes(given) {
 function optionsOf(method, given) {
   const options = given ?? {};
   if (typeof options !== "object" || Array.isArray(options) || ArrayBuffer.isView(options) || options instanceof Date) {
-    const example = { put: "ttl", putJson: "ttl", update: "ttl", patch: "ttl", mergePatch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", changes: "cursor", lock: "ttl" }[method] ?? "table";
+    const example = { put: "ttl", putJson: "ttl", update: "ttl", patch: "ttl", mergePatch: "ttl", incr: "min", items: "prefix", watchItems: "prefix", page: "prefix", query: "limit", queryPage: "limit", changes: "cursor", lock: "ttl" }[method] ?? "table";
     throw new TypeError(`${method} takes its options as an object, such as { ${example}: … }`);
   }
   if (options instanceof AbortSignal) throw new TypeError(`${method} takes a signal among its options, as { signal }`);
@@ -136,15 +136,51 @@ function integerOf(name, given) {
   return `"${name === "by" ? "value" : name}":${given}`;
 }
 
+function limitOf(given) {
+  const limit = given ?? Infinity;
+  if (limit !== Infinity && !(Number.isInteger(limit) && limit >= 0)) throw new TypeError("limit is a whole number of items");
+  return limit;
+}
+
 function listingOf(method, options) {
   const { table, prefix, start, end, reverse, limit, values = false, consistency, signal, ...others } = optionsOf(method, options);
   warnOfOthers(method, others);
-  const most = limit ?? Infinity;
-  if (most !== Infinity && !(Number.isInteger(most) && most >= 0)) throw new TypeError("limit is a whole number of items");
   const bytes = (key) => (isGiven(key) ? toBytes(typeof key === "number" ? String(key) : wellFormed(key)) : undefined);
   const params = { prefix: bytes(prefix), start: bytes(start), end: bytes(end), reverse: flagOf(reverse) || undefined, values, consistency };
-  return { table, limit: most, params, signal, needsOrder: [start, end, params.reverse].some(isGiven) };
+  return { table, limit: limitOf(limit), params, signal, needsOrder: [start, end, params.reverse].some(isGiven) };
 }
+
+/** JSON omits undefined members and the entries of a Map. The query would lose those conditions, and match other items. */
+function checkWhere(where) {
+  if (where instanceof Map) throw new TypeError("where is a plain object, not a Map");
+  for (const [name, value] of where && typeof where === "object" ? Object.entries(where) : []) {
+    if (["undefined", "function", "symbol"].includes(typeof value)) throw new TypeError(printable(`"${name}" in where has no JSON value`));
+    checkWhere(value);
+  }
+}
+
+function queryOf(method, index, where, options) {
+  const { table, group, reverse, limit, values, consistency, signal, ...others } = optionsOf(method, options);
+  warnOfOthers(method, others);
+  if (typeof index !== "string") throw new TypeError(`${method} takes the name of an index as its first argument`);
+  checkWhere(where);
+  const { key, key_b64 } = isGiven(group) ? keyOf(group) : {};
+  const members = { where, group: key, group_b64: key_b64, reverse: flagOf(reverse), values: flagOf(values), consistency };
+  return { table, index, group, limit: limitOf(limit), members, signal };
+}
+
+/** Yields up to `limit` items. readPage(size, cursor) returns a page, and is never asked for more than the rest of the limit. */
+async function* walkPages(readPage, limit) {
+  for (let cursor, left = limit; left > 0; ) {
+    const page = await readPage(Math.min(left, PAGE_MAX), cursor);
+    left -= page.items.length;
+    cursor = page.cursor;
+    yield* page.items;
+    if (cursor === undefined) return;
+  }
+}
+
+const pageSizeOf = (limit) => (limit === Infinity ? undefined : Math.min(limit, PAGE_MAX));
 
 function itemsOf(page, needsOrder) {
   if (needsOrder && !page.ordered) {
@@ -321,6 +357,18 @@ export class Client {
     return lowest?.length ? this.#ofKey(table, lowest, request) : this.#ofTable(table, request);
   }
 
+  async #listPage({ table, params, signal, needsOrder }, limit, cursor) {
+    const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit, cursor }, signal));
+    return { items: itemsOf(page, needsOrder), cursor: page.cursor };
+  }
+
+  async #queryPage({ table: given, index, group, members, signal }, limit, cursor) {
+    const table = given ?? this.table, path = `/api/v1/tables/${encodeURIComponent(table)}/indexes/${encodeURIComponent(index)}/query`;
+    const request = { operation: "query", method: "POST", path, bytes: Buffer.from(toJson({ ...members, limit, cursor })), isReadOnly: true, signal };
+    const page = await this.#checked(isGiven(group) ? this.#ofKey(table, group, request) : this.#ofTable(table, request));
+    return { items: itemsOf(page, false), cursor: page.cursor };
+  }
+
   /** Waits for another version than `after`; without that, it is a plain read. The status is 304 when nothing has changed. */
   #next(table, key, after, signal) {
     const params = { ...keyOf(key), table, consistency: "strong", wait: `${WAIT_S}s`, after };
@@ -444,14 +492,8 @@ export class Client {
   }
 
   async *items(options) {
-    const { table, limit, params, signal, needsOrder } = listingOf("items", options);
-    for (let cursor, left = limit; left > 0; ) {
-      const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: Math.min(left, PAGE_MAX), cursor }, signal));
-      yield* itemsOf(page, needsOrder);
-      left -= page.items.length;
-      cursor = page.cursor;
-      if (cursor === undefined) return;
-    }
+    const listing = listingOf("items", options);
+    yield* walkPages((size, cursor) => this.#listPage(listing, size, cursor), listing.limit);
   }
 
   async *watchItems(options) {
@@ -467,11 +509,18 @@ export class Client {
   }
 
   async page(options) {
-    const { cursor, ...listing } = optionsOf("page", options);
-    const { table, limit, params, signal, needsOrder } = listingOf("page", listing);
-    const most = limit === Infinity ? undefined : Math.min(limit, PAGE_MAX);
-    const page = await this.#checked(this.#list(table ?? this.table, { ...params, limit: most, cursor: cursor || undefined }, signal));
-    return { items: itemsOf(page, needsOrder), cursor: page.cursor };
+    const { cursor, ...others } = optionsOf("page", options), listing = listingOf("page", others);
+    return this.#listPage(listing, pageSizeOf(listing.limit), cursor || undefined);
+  }
+
+  async *query(index, where, options) {
+    const query = queryOf("query", index, where, options);
+    yield* walkPages((size, cursor) => this.#queryPage(query, size, cursor), query.limit);
+  }
+
+  async queryPage(index, where, options) {
+    const { cursor, ...others } = optionsOf("queryPage", options), query = queryOf("queryPage", index, where, others);
+    return this.#queryPage(query, pageSizeOf(query.limit), cursor || undefined);
   }
 
   async deletePrefix(prefix, options) {

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
+import { parseJson } from "../../clients/js/json.js";
 import { Client, RingfortError } from "../../clients/js/ringfort.js";
 
 const finishedSpans = [], activeSpan = new AsyncLocalStorage();
@@ -33,6 +34,7 @@ const store = new Client(urls, { ...options, idempotencyKeys, tokenFile, clientC
 const input = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const show = (result) => console.log(JSON.stringify(result));
 const textOf = (item) => item && item.value.toString();
+const keysOf = ({ items, cursor = "" }) => ({ keys: items.map(({ key }) => key), cursor });
 const codesOf = (results) => results.map((one) => one.code ?? "");
 const isLate = (error, signal) => signal?.aborted && [error, error.cause].includes(signal.reason);
 const named = (key) => (typeof key === "string" ? { key } : { key_b64: key.toString("base64") });
@@ -82,10 +84,9 @@ const calls = {
     const results = await Promise.allSettled(Array.from({ length: n }, () => calls[each](given)));
     return results.map(({ value, reason }) => (reason && isLate(reason, given.signal) ? "deadline" : reason?.code ?? value));
   },
-  async page(given) {
-    const { items, cursor = "" } = await store.page(given);
-    return { keys: items.map(({ key }) => key), cursor };
-  },
+  page: async (given) => keysOf(await store.page(given)),
+  query: ({ index, where, ...given }) => collect((options) => store.query(index, where, options), given, given.values ? textOf : ({ key }) => key),
+  query_page: async ({ index, where, ...given }) => keysOf(await store.queryPage(index, where, given)),
   async changes({ cursor, prefix, once, signal }) {
     for await (const change of store.changes({ cursor, prefix, follow: !once, signal })) show(lineOf(change));
   },
@@ -96,7 +97,7 @@ const calls = {
 };
 
 for (let line; !(line = await input.next()).done; ) {
-  const { call, deadline, ...given } = JSON.parse(line.value);
+  const { call, deadline, ...given } = parseJson(line.value, BigInt);
   const signal = typeof deadline === "number" ? AbortSignal.timeout(Math.ceil(deadline * 1000)) : undefined;
   try {
     show({ result: await calls[call]({ ...given, signal }) ?? null });

@@ -38,9 +38,12 @@ def lock(store, key, ttl, wait=None):
         sys.stdin.readline()
 
 
-def page(store, **options):
-    items, cursor = store.page(**options)
-    return {"keys": [item.key for item in items], "cursor": cursor or ""}
+def keys_of(page):
+    return {"keys": [item.key for item in page.items], "cursor": page.cursor or ""}
+
+
+def query(store, **options):
+    return [text_of(item) if options.get("values") else item.key for item in store.query(**options)]
 
 
 def text_of(item):
@@ -113,7 +116,9 @@ CALLS = {
     "watch_items": lambda store, prefix, timeout: [len(items) for items in store.watch_items(prefix, timeout=timeout)],
     "create_table": lambda store, name, settings, **options: store.create_table(name, **settings, **options),
     **{name: getattr(ringfort.Client, name) for name in ("delete", "incr", "touch", "delete_prefix", "drop_table")},
-    "page": page, "changes": changes, "lock": lock, "together": together, "start_watches": start_watches,
+    "page": lambda store, **options: keys_of(store.page(**options)),
+    "query_page": lambda store, **options: keys_of(store.query_page(**options)),
+    "query": query, "changes": changes, "lock": lock, "together": together, "start_watches": start_watches,
 }
 
 with make_client(**json.loads(sys.argv[1])) as client:

@@ -15,7 +15,7 @@ from ._http import Response
 from ._job import Job
 from ._lock import Lock
 from ._messages import NO_RESPONSE, Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
-from ._methods import Duration, MergePatch, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
+from ._methods import Duration, MergePatch, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _Pages, _pause_s, _Query
 
 if TYPE_CHECKING:
     from ._trio import TrioPool
@@ -178,9 +178,12 @@ class AsyncClient(_Methods):
                     consistency: str | None = None, deadline: Duration | None = None) -> AsyncIterator[Item]:
         """Yields the items whose keys begin with `prefix`. See `Client.items`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
-        due = _deadline(deadline)
-        while listing.left != 0:
-            for item in await self._run(self._page(listing), due):
+        async for item in self._walk(listing, _deadline(deadline)):
+            yield item
+
+    async def _walk(self, pages: _Pages, due: float) -> AsyncIterator[Item]:
+        while pages.left != 0:
+            for item in await self._run(self._page(pages), due):
                 yield item
 
     async def watch_items(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None,
@@ -198,6 +201,21 @@ class AsyncClient(_Methods):
         """Returns one page of the result of `items`, with the cursor of the next page. See `Client.page`."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         return await self._run(self._one_page(listing, cursor), _deadline(deadline))
+
+    async def query(self, index: str, where: Any = None, *, values: bool = False, reverse: bool = False, group: Key | None = None,
+                    limit: int | None = None, table: str | None = None,
+                    consistency: str | None = None, deadline: Duration | None = None) -> AsyncIterator[Item]:
+        """Yields the items that match `where` in a secondary index. See `Client.query`."""
+        query = _Query(self._table_or_default(table), index, where, values, reverse, group, limit, consistency)
+        async for item in self._walk(query, _deadline(deadline)):
+            yield item
+
+    async def query_page(self, index: str, where: Any = None, *, values: bool = False, reverse: bool = False, group: Key | None = None,
+                         limit: int = 100, cursor: str | None = None, table: str | None = None,
+                         consistency: str | None = None, deadline: Duration | None = None) -> Page:
+        """Returns one page of the result of `query`, with the cursor of the next page. See `Client.query_page`."""
+        query = _Query(self._table_or_default(table), index, where, values, reverse, group, limit, consistency)
+        return await self._run(self._one_page(query, cursor), _deadline(deadline))
 
     async def delete_prefix(self, prefix: Key, *, table: str | None = None, deadline: Duration | None = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. See `Client.delete_prefix`."""

@@ -67,7 +67,8 @@ class Feed:
     def _ask(self) -> Steps[dict[str, Any]]:
         path = f"/api/v1/tables/{urllib.parse.quote(self._table, safe='')}/changes"
         params = _some(prefix=self._prefix, wait=f"{self._wait_s}s" if self._wait_s else None)
-        request = Request("POST", path, params, _some(cursor=self._cursor or None), key=self._prefix, wait_s=self._wait_s, is_long=True, is_of_feed=True)
+        request = Request("POST", path, params, _some(cursor=self._cursor or None), key=self._prefix, wait_s=self._wait_s, is_long=True,
+                          is_read_only=True, skips_queue=True)
         yield from self._routes.prepare(request, [self._table])
         response = yield dataclasses.replace(request, nodes=[self._node] if self._node else [])
         if response.body.get("code") == "RF-INVALID-VALUE" and "cursor" in response.body["detail"]:

@@ -35,7 +35,7 @@ class Job(Place):
 
     def __init__(self, client: Owner, request: Request, deadline: float) -> None:
         self._client, self._request, self.deadline = client, request, min(deadline, request.deadline)
-        self._has_place = not (request.skips_queue or request.wait_s or request.is_of_feed)
+        self._has_place = not (request.skips_queue or request.wait_s)
 
     def __enter__(self) -> Job:
         if self._client._start_trace and self._request.path != "/api/v1/ring":

@@ -18,7 +18,7 @@ T = TypeVar("T")
 type Steps[T] = Generator[Request | Pause, Response, T]  # the I/O that a method needs; `Client` and `AsyncClient` perform it
 # For each route, by the end of its path: a node's successful response has one of these members.
 MARKS = {"item": ("version", "context", "siblings", "deleted"), "batch": ("results",), "items": ("items",), "changes": ("changes",), "ring": ("nodes",),
-         "probe": ("node",)}
+         "query": ("items",), "probe": ("node",)}
 NO_RESPONSE = Response(0, {}, b"")  # what a generator receives after yielding a Pause, or a request that became obsolete
 
 
@@ -115,7 +115,7 @@ class _Siblings(Item):
 
 
 class Page(NamedTuple):
-    """A part of a listing. It may be short or empty, but only the last one has no `cursor`."""
+    """A part of a listing or an index query. It may be short or empty, but only the last one has no `cursor`."""
 
     items: list[Item]
     cursor: str | None
@@ -139,7 +139,7 @@ class Request:
     is_repeatable: bool = False  # safe to send twice, whatever its method
     goes_alone: bool = False  # its attempts must not overlap
     is_long: bool = False  # it may be slow even on a healthy node
-    is_of_feed: bool = False  # a change feed request: read-only, although it is a POST
+    is_read_only: bool = False  # a POST that changes nothing: a change feed request or an index query
     skips_queue: bool = False  # it does not count towards max_connections, and neither do long polls
     is_obsolete: Callable[[], bool] | None = None  # if this is true after the wait in the queue, the request is not sent
     deadline: float = math.inf  # on the monotonic clock; applies in addition to the call's deadline
@@ -147,7 +147,7 @@ class Request:
 
     @property
     def is_write(self) -> bool:
-        return self.method != "GET" and not self.is_of_feed
+        return self.method != "GET" and not self.is_read_only
 
     @property
     def once(self) -> bool:

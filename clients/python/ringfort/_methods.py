@@ -94,24 +94,58 @@ def _table_path(name: str) -> str:
     return f"/admin/v1/tables/{urllib.parse.quote(name, safe='')}"
 
 
-class _Listing:
-    """The parameters of a listing, and its pagination state."""
+class _Pages:
+    """The pagination state of a listing or an index query."""
+
+    lowest = b""  # a key in the key group that the pages come from, if there is one
+
+    def __init__(self, table: str, limit: int | None, params: dict[str, Any]) -> None:
+        if limit is not None and (not isinstance(limit, int) or limit < 0):
+            raise ValueError("limit is a whole number of items, or None for all")
+        self.table, self.left, self.params = table, limit, params
+        self.path = f"/api/v1/tables/{urllib.parse.quote(table, safe='')}"
+
+    def request(self, params: dict[str, Any]) -> Request:
+        raise NotImplementedError
+
+    def items_of(self, page: dict[str, Any]) -> list[Item]:
+        return [_item(one) for one in page["items"]]
+
+
+class _Listing(_Pages):
+    """A table scan or a range query."""
 
     def __init__(self, table: str, prefix: Key | None, values: bool, start: Key | None, end: Key | None, reverse: bool,
                  limit: int | None, consistency: str | None = None) -> None:
-        if limit is not None and (not isinstance(limit, int) or limit < 0):
-            raise ValueError("limit is a whole number of items, or None for all")
         keys = {name: _bytes(key) for name, key in _some(prefix=prefix, start=start, end=end).items()}
-        self.table, self.left = table, limit
-        self.params: dict[str, Any] = {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None, consistency=consistency)}
+        super().__init__(table, limit, {**keys, "values": str(bool(values)).lower(), **_some(reverse="true" if reverse else None, consistency=consistency)})
         self.needs_order = start is not None or end is not None or reverse
-        self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))  # this key is in the listing's key group, if it has one
+        self.lowest = max(keys.get("prefix", b""), keys.get("start", b""))
+
+    def request(self, params: dict[str, Any]) -> Request:
+        return Request("GET", f"{self.path}/items", {**self.params, **params}, is_long=True)
 
     def items_of(self, page: dict[str, Any]) -> list[Item]:
         if self.needs_order and not page.get("ordered"):
             raise Error(400, {"code": "RF-BAD-QUERY", "detail": "the listing is not in order: that needs a table with key_groups, "
                                                                 "and keys of one group"})
-        return [_item(one) for one in page["items"]]
+        return super().items_of(page)
+
+
+class _Query(_Pages):
+    """A query of a secondary index."""
+
+    def __init__(self, table: str, index: str, where: Any, values: bool, reverse: bool, group: Key | None, limit: int | None,
+                 consistency: str | None) -> None:
+        super().__init__(table, limit, _some(where=where, values=bool(values), reverse=bool(reverse), consistency=consistency))
+        self.index = index
+        if group is not None:
+            self.params.update({"group": group} if isinstance(group, str) else {"group_b64": _base64(group)})
+            self.lowest = _bytes(group)
+
+    def request(self, params: dict[str, Any]) -> Request:
+        path = f"{self.path}/indexes/{urllib.parse.quote(self.index, safe='')}/query"
+        return Request("POST", path, json=_json({**self.params, **params}), is_long=True, is_read_only=True)
 
 
 class _Methods:
@@ -344,15 +378,15 @@ class _Methods:
                 results[i] = one
         return results
 
-    def _list(self, listing: _Listing, params: dict[str, Any], wait_s: float = 0, deadline: float = math.inf) -> Steps[Response]:
-        path = f"/api/v1/tables/{urllib.parse.quote(listing.table, safe='')}/items"
-        request = Request("GET", path, {**listing.params, **params}, wait_s=wait_s, is_long=True, deadline=deadline)
+    def _list(self, listing: _Pages, params: dict[str, Any], wait_s: float = 0, deadline: float = math.inf) -> Steps[Response]:
+        request = listing.request(params)
+        request.wait_s, request.deadline = wait_s, deadline
         if not listing.lowest:
             yield from self._routes.prepare(request, [listing.table])
             return (yield request)
         return (yield from self._of_key(listing.table, listing.lowest, request))
 
-    def _page(self, listing: _Listing) -> Steps[list[Item]]:
+    def _page(self, listing: _Pages) -> Steps[list[Item]]:
         page = _checked((yield from self._list(listing, {"limit": min(listing.left or PAGE_MAX, PAGE_MAX)})))
         listing.params["cursor"] = page.get("cursor")
         if "cursor" not in page:
@@ -361,7 +395,7 @@ class _Methods:
             listing.left -= len(page["items"])
         return listing.items_of(page)
 
-    def _one_page(self, listing: _Listing, cursor: str | None) -> Steps[Page]:
+    def _one_page(self, listing: _Pages, cursor: str | None) -> Steps[Page]:
         if not listing.left:
             raise ValueError(f"limit is a whole number from 1 to {PAGE_MAX}")
         listing.params.update(_some(cursor=cursor or None))

@@ -14,7 +14,7 @@ from ._http import Response
 from ._job import Job
 from ._lock import Lock
 from ._messages import NO_RESPONSE, Error, Item, Key, Page, Pause, Request, Steps, T, Value, _some
-from ._methods import Duration, MergePatch, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _pause_s
+from ._methods import Duration, MergePatch, Modify, Patch, _condition, _deadline, _json, _Listing, _Methods, _Pages, _pause_s, _Query
 from ._sockets import Pool
 
 
@@ -207,9 +207,11 @@ class Client(_Methods):
             consistency: "eventual" needs one replica of each key, which may have missed writes. Default: "strong".
         """
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
-        due = _deadline(deadline)
-        while listing.left != 0:
-            yield from self._run(self._page(listing), due)
+        yield from self._walk(listing, _deadline(deadline))
+
+    def _walk(self, pages: _Pages, due: float) -> Iterator[Item]:
+        while pages.left != 0:
+            yield from self._run(self._page(pages), due)
 
     def watch_items(self, prefix: Key = "", values: bool = False, *, start: Key | None = None, end: Key | None = None, reverse: bool = False,
                     limit: int | None = None, table: str | None = None, timeout: Duration | None = None,
@@ -229,6 +231,28 @@ class Client(_Methods):
         """Returns one page of the result of `items`, with the cursor of the next page. A cursor never expires, and works in other processes too."""
         listing = _Listing(self._table_or_default(table), prefix, values, start, end, reverse, limit, consistency)
         return self._run(self._one_page(listing, cursor), _deadline(deadline))
+
+    def query(self, index: str, where: Any = None, *, values: bool = False, reverse: bool = False, group: Key | None = None,
+              limit: int | None = None, table: str | None = None,
+              consistency: str | None = None, deadline: Duration | None = None) -> Iterator[Item]:
+        """Yields the items that match `where` in a secondary index, sorted by the indexed fields. Their values are included only with `values`.
+
+        Args:
+            where: The conditions, such as {"/status": "open", "/placed": {"gte": "2027-01"}}. Default: all items in the index.
+            reverse: In descending order.
+            group: The key group to query, for an index with `scope: group`.
+            limit: The maximum number of items. Default: all. Set it if you need only the first few, because each item of a page costs a read.
+            consistency: "eventual" needs one replica of each key, which may have missed writes. Default: "strong".
+        """
+        query = _Query(self._table_or_default(table), index, where, values, reverse, group, limit, consistency)
+        yield from self._walk(query, _deadline(deadline))
+
+    def query_page(self, index: str, where: Any = None, *, values: bool = False, reverse: bool = False, group: Key | None = None,
+                   limit: int = 100, cursor: str | None = None, table: str | None = None,
+                   consistency: str | None = None, deadline: Duration | None = None) -> Page:
+        """Returns one page of the result of `query`, with the cursor of the next page. A cursor needs the same `where`, `group` and `reverse`."""
+        query = _Query(self._table_or_default(table), index, where, values, reverse, group, limit, consistency)
+        return self._run(self._one_page(query, cursor), _deadline(deadline))
 
     def delete_prefix(self, prefix: Key, *, table: str | None = None, deadline: Duration | None = None) -> int:
         """Deletes the items whose keys begin with `prefix`, and returns their number. It is not atomic: a new item may stay."""

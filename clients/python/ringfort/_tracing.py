@@ -11,7 +11,7 @@ from ._http import Response, Try, origin
 from ._messages import Request
 
 OPERATIONS = {"item": {"GET": "get", "POST": "put", "DELETE": "delete", "PATCH": "patch"}, "items": {"GET": "list"}, "batch": {"POST": "batch"},
-              "changes": {"POST": "changes"}}
+              "changes": {"POST": "changes"}, "query": {"POST": "query"}}
 
 
 def _describe(request: Request) -> tuple[str, str]:
@@ -19,7 +19,7 @@ def _describe(request: Request) -> tuple[str, str]:
     last = request.path.rpartition("/")[2]
     if request.path.startswith("/admin/"):
         return "create_table" if request.method == "PUT" else "drop_table", urllib.parse.unquote(last)
-    operation = "watch" if request.wait_s and not request.is_of_feed else OPERATIONS[last][request.method]
+    operation = "watch" if request.wait_s and request.method == "GET" else OPERATIONS[last][request.method]
     return operation, request.tables[0] if len(request.tables) == 1 else ""
 
 

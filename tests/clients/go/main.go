@@ -29,7 +29,9 @@ type call struct {
 	N, W, Tries, Limit                          int
 	TTL, Timeout                                float64
 	Wait, Deadline                              *float64
-	Once, Reverse                               bool
+	Once, Reverse, Values                       bool
+	Index, Group                                string
+	Where                                       json.RawMessage
 	Consistency                                 ringfort.Consistency
 	Settings                                    object
 }
@@ -132,10 +134,31 @@ func list(ctx context.Context, store *ringfort.Client, c call) (any, error) {
 		err := store.Items(ctx, options, func(item *ringfort.Item) error { keys = append(keys, item.Key); return nil })
 		return keys, err
 	}
-	page, err := store.Page(ctx, options)
+	return keysOf(store.Page(ctx, options))
+}
+
+func query(ctx context.Context, store *ringfort.Client, c call) (any, error) {
+	options := &ringfort.QueryOptions{Group: c.Group, Values: c.Values, Limit: c.Limit, Cursor: c.Cursor, Reverse: c.Reverse, Consistency: c.Consistency}
+	if c.Call == "query_page" {
+		return keysOf(store.QueryPage(ctx, c.Index, c.Where, options))
+	}
+	found := []string{}
+	err := store.Query(ctx, c.Index, c.Where, options, func(item *ringfort.Item) error {
+		if c.Values {
+			found = append(found, string(item.Value))
+		} else {
+			found = append(found, item.Key)
+		}
+		return nil
+	})
+	return found, err
+}
+
+func keysOf(page *ringfort.Page, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	keys := []string{}
 	for _, item := range page.Items {
 		keys = append(keys, item.Key)
 	}
@@ -226,6 +249,8 @@ func perform(ctx context.Context, store *ringfort.Client, c call) (any, error) {
 		return nil, nil
 	case "items", "page":
 		return list(ctx, store, c)
+	case "query", "query_page":
+		return query(ctx, store, c)
 	case "watch", "watch_items":
 		return watch(ctx, store, c)
 	case "delete_prefix":

@@ -46,6 +46,8 @@ import ringfort.LockOptions;
 import ringfort.OpenTelemetryTracer;
 import ringfort.Operation;
 import ringfort.Page;
+import ringfort.PageOptions;
+import ringfort.QueryOptions;
 import ringfort.Result;
 import ringfort.RingfortException;
 import ringfort.UpdateOptions;
@@ -129,7 +131,24 @@ public final class Driver {
     }
 
     private ListOptions listOptions() {
-        ListOptions options = new ListOptions().prefix(text("prefix")).cursor(text("cursor"));
+        return pageOptions(new ListOptions().prefix(text("prefix")));
+    }
+
+    private QueryOptions queryOptions() {
+        return pageOptions(has(call, "group") ? new QueryOptions().group(text("group")) : new QueryOptions());
+    }
+
+    private Object where() {
+        return has(call, "where") ? call.get("where") : Map.of();
+    }
+
+    private static Object keysOf(Page page) {
+        return Map.of("keys", page.items().stream().map(Item::key).toList(), "cursor", page.cursor().orElse(""));
+    }
+
+    private <T extends PageOptions<T>> T pageOptions(T given) {
+        T options = given.cursor(text("cursor"));
+        options = flag("values") ? options.values() : options;
         options = has(call, "limit") ? options.limit(number("limit")) : options;
         options = has(call, "consistency") ? options.consistency(Consistency.valueOf(text("consistency").toUpperCase(Locale.ROOT))) : options;
         return flag("reverse") ? options.reverse() : options;
@@ -184,6 +203,7 @@ public final class Driver {
             case "get" -> async.get(key, Consistency.STRONG).thenApply(Driver::textOf);
             case "get_eventual" -> async.get(key).thenApply(Driver::textOf);
             case "put" -> async.put(key, value, writeOptions()).thenApply(Item::text);
+            case "query_page" -> async.queryPage(text("index"), where(), queryOptions()).thenApply(Driver::keysOf);
             case "incr" -> async.incr(key, call.get("by").getAsLong(), incrOptions()).thenApply(number -> number);
             default -> throw new UnsupportedOperationException(text("each"));
         };
@@ -239,10 +259,9 @@ public final class Driver {
             case "batch" -> codesOf(store.batch(List.of(Operation.put(key, value), Operation.get("none"))));
             case "puts" -> codesOf(store.batch(IntStream.range(0, number("n")).mapToObj(at -> Operation.put(text("prefix") + at, value)).toList()));
             case "items" -> store.items(listOptions()).map(Item::key).toList();
-            case "page" -> {
-                Page page = store.page(listOptions());
-                yield Map.of("keys", page.items().stream().map(Item::key).toList(), "cursor", page.cursor().orElse(""));
-            }
+            case "page" -> keysOf(store.page(listOptions()));
+            case "query" -> store.query(text("index"), where(), queryOptions()).map(flag("values") ? Item::text : Item::key).toList();
+            case "query_page" -> keysOf(store.queryPage(text("index"), where(), queryOptions()));
             case "watch" -> watch(false);
             case "watch_items" -> watch(true);
             case "delete_prefix" -> store.deletePrefix(text("prefix"));

@@ -150,6 +150,16 @@ public final class AsyncClient {
         return forEach(call -> call.items(options), each);
     }
 
+    /** Passes the elements of {@link Client#query} to {@code each}, on a thread of its own. */
+    public CompletableFuture<Void> query(String index, Object where, QueryOptions options, Consumer<? super Item> each) {
+        return forEach(call -> call.query(index, where, options), each);
+    }
+
+    /** See {@link Client#queryPage}. */
+    public CompletableFuture<Page> queryPage(String index, Object where, QueryOptions options) {
+        return queue(call -> call.queryPage(index, where, options));
+    }
+
     /** See {@link Client#deletePrefix}. */
     public CompletableFuture<Long> deletePrefix(String prefix) {
         return onOwnThread(call -> call.deletePrefix(prefix));

@@ -200,6 +200,21 @@ public final class Client implements AutoCloseable {
         return stream(new Listing(cluster, scope()).pages(options)).flatMap(Collection::stream);
     }
 
+    /**
+     * Returns the items that match in a secondary index, sorted by the indexed fields. The stream fetches each page when it is needed.
+     *
+     * @param where the conditions, which are converted to JSON as by {@code putJson}, such as {@code Map.of("/status", "open")}. With
+     *     {@code Map.of()}, all items in the index match.
+     */
+    public Stream<Item> query(String index, Object where, QueryOptions options) {
+        return stream(new Pages<>(options, Query.of(cluster, scope(), index, where)::page)).flatMap(Collection::stream);
+    }
+
+    /** Returns one page of {@link #query}, with at most 1,000 items. A cursor needs the same conditions, group and direction. */
+    public Page queryPage(String index, Object where, QueryOptions options) {
+        return Query.of(cluster, scope(), index, where).page(options);
+    }
+
     /** Deletes the items whose keys begin with the prefix, and returns their number. It is not atomic: a new item may stay. */
     public long deletePrefix(String prefix) {
         return new Listing(cluster, scope()).deletePrefix(prefix);

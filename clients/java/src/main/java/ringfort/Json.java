@@ -58,14 +58,19 @@ final class Json {
         return json.has("key_b64") ? Keys.fromBytes(Base64.getDecoder().decode(text(json, "key_b64"))) : text(json, "key");
     }
 
+    /** Adds a key under this name if it is text, and otherwise in base64 under the name with {@code _b64}. */
+    static void addKey(JsonObject json, String name, String key) {
+        if (Keys.isText(key)) {
+            json.addProperty(name, key);
+        } else {
+            json.addProperty(name + "_b64", Base64.getEncoder().encodeToString(Keys.toBytes(key)));
+        }
+    }
+
     /** Returns an object with the key, and with the value unless that is null. */
     static JsonObject item(String key, byte[] value) {
         var json = new JsonObject();
-        if (Keys.isText(key)) {
-            json.addProperty("key", key);
-        } else {
-            json.addProperty("key_b64", Base64.getEncoder().encodeToString(Keys.toBytes(key)));
-        }
+        addKey(json, "key", key);
         if (value != null) {
             json.addProperty("value", Base64.getEncoder().encodeToString(value));
         }

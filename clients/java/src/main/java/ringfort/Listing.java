@@ -4,36 +4,19 @@ import com.google.gson.JsonObject;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import ringfort.RingfortException.Outcome;
 import ringfort.RingfortException.Problem;
 
-/** Table scans, range queries and pagination, within one call of the application. */
+/** Table scans and range queries, within one call of the application. */
 record Listing(Cluster cluster, Scope scope) {
-    private static final int PAGE_MAX = 1000;
     private static final int DELETES_MAX = 250;
 
     Page page(ListOptions options) {
-        return pageOf(send(request(options, Math.min(options.limit, PAGE_MAX)), options), options, false);
+        return pageOf(send(request(options, Math.min(options.limit, Pages.SIZE_MAX)), options), options, false);
     }
 
     Iterator<List<Item>> pages(ListOptions options) {
-        return new Iterator<>() {
-            private ListOptions rest = options.limit == 0 ? options.limit(Integer.MAX_VALUE) : options;
-
-            @Override
-            public boolean hasNext() {
-                return rest != null;
-            }
-
-            @Override
-            public List<Item> next() {
-                Page page = page(rest);
-                int left = options.limit == 0 ? rest.limit : rest.limit - page.items().size();
-                rest = left > 0 ? page.cursor().map(rest.limit(left)::cursor).orElse(null) : null;
-                return page.items();
-            }
-        };
+        return new Pages<>(options, this::page);
     }
 
     Iterator<List<Item>> watch(ListOptions options) {
@@ -101,7 +84,6 @@ record Listing(Cluster cluster, Scope scope) {
             String detail = "the listing is not in order: that needs a table with key_groups, and keys of one group";
             throw new RingfortException(new Problem(400, "RF-BAD-QUERY", detail, Outcome.NONE, false, ""), null);
         }
-        return new Page(Json.array(body, "items").asList().stream().map(item -> Item.read(item.getAsJsonObject())).toList(),
-                Optional.of(Json.text(body, "cursor")).filter(cursor -> !cursor.isEmpty()));
+        return Pages.parse(body);
     }
 }

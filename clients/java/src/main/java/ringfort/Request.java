@@ -13,7 +13,7 @@ import ringfort.RingfortException.Outcome;
 final class Request {
     /** The routes, each with the members of which a node's successful response has one. */
     enum Route {
-        ITEM("version", "context", "siblings"), BATCH("results"), LIST("items"), FEED("changes"), RING("nodes"), PROBE("node"), TABLE("state");
+        ITEM("version", "context", "siblings"), BATCH("results"), LIST("items"), QUERY("items"), FEED("changes"), RING("nodes"), PROBE("node"), TABLE("state");
 
         final List<String> members;
 
@@ -128,7 +128,7 @@ final class Request {
     }
 
     boolean isWrite() {
-        return !method.equals("GET") && route != Route.FEED;
+        return !method.equals("GET") && route != Route.FEED && route != Route.QUERY;
     }
 
     /** Returns whether two attempts may run concurrently. Without an idempotency key, a second write would count twice, or fail its condition. */
