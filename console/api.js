@@ -14,16 +14,20 @@ export function send(path, {headers = {}, ...options} = {}) {
 }
 
 // Returns {status, headers, body}, whatever the status is. The body is parsed if it is JSON. Throws when no answer comes.
+// `json` is an object, or JSON text that is sent as it is.
 export async function ask(path, method = "GET", json = undefined, headers = {}) {
   const answer = await send(path, {
-    method, body: JSON.stringify(json), headers: {...headers, ...json && {"Content-Type": "application/json"}}, signal: AbortSignal.timeout(TIMEOUT_MS),
+    method, body: typeof json === "string" ? json : JSON.stringify(json),
+    headers: {...headers, ...json && {"Content-Type": "application/json"}}, signal: AbortSignal.timeout(TIMEOUT_MS),
   });
   return {status: answer.status, headers: answer.headers, body: await (answer.headers.get("Content-Type")?.includes("json") ? answer.json() : answer.text())};
 }
 
 // Returns the body of a 200. Otherwise it throws an error with the `status` and the node's sentence.
-export async function get(path) {
-  const {status, body} = await ask(path);
+export const get = async path => bodyOf(await ask(path));
+export const post = async (path, json) => bodyOf(await ask(path, "POST", json));
+
+function bodyOf({status, body}) {
   if (status !== 200) throw Object.assign(new Error(body.detail ?? `status ${status}`), {status});
   return body;
 }

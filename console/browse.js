@@ -1,5 +1,5 @@
-// Lists the keys of a table that begin with a prefix, or a range of a key group.
-import {get} from "./api.js";
+// Lists the keys of a table that begin with a prefix, lie in a range of a key group, or match an index query.
+import {get, post} from "./api.js";
 import {fromBase64, fromText, toBase64, toHex} from "./bytes.js";
 import {count, date, html, note, show, table, toned} from "./dom.js";
 import {openKey} from "./keys.js";
@@ -9,7 +9,9 @@ const REQUESTS_MAX = 64; // page requests per click: with a rare prefix, each on
 
 /**
  * @typedef {{key?: string, key_b64?: string, timestamp?: number, expires_at?: number, siblings?: number}} Item
- * @typedef {{table: string, range: Record<string, string>, items: Item[], ordered?: boolean, cursor?: string, busy?: boolean, error?: string}} Listing
+ * @typedef {{items: Item[], cursor?: string, ordered?: boolean}} Page
+ * @typedef {(limit: number, cursor?: string) => Promise<Page>} ReadPage
+ * @typedef {Page & {table: string, readPage: ReadPage, reverse: boolean, index?: string, busy?: boolean, error?: string}} Listing
  */
 
 /** @type {Listing | undefined} */
@@ -32,12 +34,13 @@ function row(tableName, {key, key_b64, timestamp, expires_at, siblings = 1}) {
 }
 
 /** @param {Listing} listing */
-function showListing({table: tableName, range, items, ordered, cursor, busy, error}) {
-  const order = !ordered ? "no particular" : range.reverse ? "descending" : "ascending";
+function showListing({table: tableName, reverse, index, items, ordered, cursor, busy, error}) {
+  const direction = reverse ? "descending" : "ascending";
+  const order = index ? `${direction} order of the index ${index}` : `${ordered ? direction : "no particular"} order`;
   // `show` is not used, because it keeps elements that look unchanged, whose click listeners may refer to another table.
   field("key-list").replaceChildren(items.length ? table(["Key", "Written", "Expires"], items.map(item => row(tableName, item))) : "");
   show("list-state", error ? html("p", {class: "bad"}, error)
-    : note(busy ? "Listing…" : `${count(items.length, "key")}${cursor ? " so far" : ""}, in ${order} order.`));
+    : note(busy ? "Listing…" : `${count(items.length, "key")}${cursor ? " so far" : ""}, in ${order}.`));
   field("more").hidden = busy || !cursor;
 }
 
@@ -47,9 +50,7 @@ async function extend(listing) {
   showListing(Object.assign(listing, {busy: true, error: undefined}));
   try {
     for (let i = 0; i < REQUESTS_MAX && listing === shown && listing.items.length < wanted && (i === 0 || listing.cursor); i++) {
-      const query = new URLSearchParams({...listing.range, limit: String(wanted - listing.items.length)});
-      if (listing.cursor) query.set("cursor", listing.cursor);
-      const page = await get(`/api/v1/tables/${encodeURIComponent(listing.table)}/items?${query}`);
+      const page = await listing.readPage(wanted - listing.items.length, listing.cursor);
       listing.items.push(...page.items);
       listing.cursor = page.cursor;
       listing.ordered = page.ordered;
@@ -57,18 +58,50 @@ async function extend(listing) {
     }
   } catch (error) {
     const {status, message} = /** @type {Error & {status?: number}} */ (error);
-    listing.error = `${status === 400 ? "Refused" : "The list is not complete"}: ${message}.`;
+    listing.error = `${status === 400 || status === 404 ? "Refused" : "The list is not complete"}: ${message}.`;
   }
   listing.busy = false;
   if (listing === shown) showListing(listing);
 }
 
+/**
+ * Replaces the list by the first items of the chosen table.
+ * @param {Pick<Listing, "readPage" | "reverse" | "index">} source
+ */
+function begin(source) {
+  shown = {...source, table: field("table").value, items: []};
+  extend(shown);
+}
+
+const tablePath = () => `/api/v1/tables/${encodeURIComponent(field("table").value)}`;
+
+/** @param {string} text */
+function isJson(text) {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 field("browse").addEventListener("submit", event => {
   event.preventDefault();
   const range = Object.fromEntries(["prefix", "start", "end"].map(name => [name, field(name).value]).filter(([, value]) => value));
-  if (field("reverse").checked) range.reverse = "true";
-  shown = {table: field("table").value, range, items: []};
-  extend(shown);
+  const path = `${tablePath()}/items`, reverse = field("reverse").checked;
+  if (reverse) range.reverse = "true";
+  begin({reverse, readPage: (limit, cursor) => get(`${path}?${new URLSearchParams({...range, limit: String(limit), ...cursor && {cursor}})}`)});
+});
+
+field("where").addEventListener("input", () => field("where").setCustomValidity(""));
+field("query").addEventListener("submit", event => {
+  event.preventDefault();
+  const index = field("index").value.trim(), where = field("where").value.trim() || "{}";
+  field("where").setCustomValidity(isJson(where) ? "" : 'Write the conditions as JSON, such as {"/status": "open"}.');
+  if (!field("query").reportValidity()) return;
+  const path = `${tablePath()}/indexes/${encodeURIComponent(index)}/query`, reverse = field("descending").checked, group = field("group").value || undefined;
+  // The conditions are sent as they were typed, because parsing them would round large numbers.
+  begin({index, reverse, readPage: (limit, cursor) => post(path, `{"where":${where},${JSON.stringify({limit, cursor, reverse, group}).slice(1)}`)});
 });
 
 field("more").addEventListener("click", () => shown && extend(shown));

@@ -10,6 +10,7 @@ import pytest
 from harness.browser import chromium
 from harness.cluster import until
 from harness.edge import reconfigure
+from harness.index_scenarios import BIG, KEYS, OPEN, make_orders
 from harness.tables import apply
 from selenium.common.exceptions import TimeoutException, WebDriverException
 from selenium.webdriver.common.by import By
@@ -203,6 +204,36 @@ def test_browsing(browser, shared):
         for label, key in odd.items():
             buttons[label].send_keys(Keys.ENTER)
             page.shows("#answer pre", f"^{key.hex()}$")
+
+
+def test_querying_an_index(browser, shared):
+    """Results come in the order of the index over several pages, large numbers keep their digits, and keys and errors stay text."""
+    node = shared.nodes[0]
+    make_orders(shared)
+    assert node.put(HOSTILE, json.dumps({"status": HOSTILE}), table="orders").ok
+    with console(browser, node, shared.token) as page:
+        def query(index, where, selector, pattern):
+            page.type("index", index)
+            page.type("where", where, Keys.ENTER)
+            page.shows(selector, pattern)
+
+        page.choose_key("orders", "")
+        query("by_status", '{"/status": "open", "/n": {"lt": 240}}', "#list-state", "^100 keys so far, in ascending order of the index by_status")
+        page.find("more").click()
+        page.shows("#list-state", "^120 keys, ")
+        assert page.text("#key-list button").split() == OPEN[:120]
+        query("by_id", json.dumps({"/id": BIG + 1}), "#key-list button", f"^{KEYS[1]}$")
+        query("by_status", json.dumps({"/status": HOSTILE}), "#key-list button", f"^{re.escape(HOSTILE)}$")
+        page.browser.find_element(By.CSS_SELECTOR, "#key-list button").send_keys(Keys.ENTER)
+        page.shows("#answer pre", "status")
+        query("by_status", json.dumps({HOSTILE: 1}), "#list-state", "^Refused: .*/status")
+        query("by_state", "", "#list-state", "^Refused: .*by_status")
+        assert browser.find_elements(By.CSS_SELECTOR, "main img, main script") == []
+        page.type("where", '{},"limit":1', Keys.ENTER)
+        assert "as JSON" in page.find("where").get_property("validationMessage")
+        page.type("group", "ann/")
+        page.find("descending").click()
+        query("per_customer", "{}", "#key-list button", f"^{KEYS[-1]} {KEYS[-2]} ")
 
 
 def test_browsing_a_key_group(browser, shared):
