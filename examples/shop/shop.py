@@ -12,11 +12,11 @@ from ringfort import Client, Conflict, Refused
 SESSION_S = 30 * 60
 GROUPED = {"key_groups": {"delimiter": "/"}}
 TABLES: dict[str, dict[str, Any]] = {"products": {}, "sessions": {}, "carts": GROUPED, "orders": GROUPED, "locks": {},
-                                     "customers": {}, "emails": {}, "cities": GROUPED, "reports": {}}
+                                     "customers": {"indexes": {"by_email": "/email", "by_city": "/city"}}, "emails": {}, "reports": {}}
 
 
 class Shop:
-    """Names of customers and cities, and ids of orders, are parts of keys and paths, so they must have none of "/", "~" and ":"."""
+    """Names of customers and ids of orders are parts of keys and paths, so they must have none of "/", "~" and ":"."""
 
     def __init__(self, store: Client) -> None:
         self.store = store
@@ -38,7 +38,6 @@ class Shop:
                           self.store.put_json(customer, {"email": None, "city": None}, if_version="", table="customers"))
                 if not self.claim(email, customer):
                     return False
-                self.store.put(f"{city}/{customer}", "", table="cities")
                 self.store.put_json(customer, {**record.json(), "email": email, "city": city}, if_version=record.version, table="customers")
                 return True
             time.sleep(random.uniform(0, 0.2))  # two that want one address would otherwise stop each other again
@@ -53,16 +52,12 @@ class Shop:
         self.store.put_json(email, customer, if_version=claim.version if claim else "", table="emails")
         return True
 
-    def has(self, customer: str, field: str, value: str) -> bool:
-        return bool((self.read("customers", customer) or {}).get(field) == value)
-
     def by_email(self, email: str) -> str | None:
-        customer = self.read("emails", email)
-        return str(customer) if customer and self.has(customer, "email", email) else None
+        found = self.store.query("by_email", {"/email": email}, limit=1, table="customers")
+        return next((str(item.key) for item in found), None)
 
     def in_city(self, city: str) -> list[str]:
-        listed = [str(item.key).partition("/")[2] for item in self.store.items(f"{city}/", table="cities")]
-        return [customer for customer in listed if self.has(customer, "city", city)]
+        return [str(item.key) for item in self.store.query("by_city", {"/city": city}, table="customers")]
 
     # ---- Sessions
 

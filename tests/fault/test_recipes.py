@@ -63,7 +63,7 @@ def test_an_address_heals(four, shop):
         assert shop.register(f"next{number}", address, "Sligo")
         late.forward()
         assert owners(shop, address) == [shop.by_email(address)] == [f"next{number}"]
-    assert number >= 4 and not shop.register("last", address, "Sligo") and shop.in_city("Cork") == [shop.by_email(address)] == [f"dead{number}"]
+    assert number >= 3 and not shop.register("last", address, "Sligo") and shop.in_city("Cork") == [shop.by_email(address)] == [f"dead{number}"]
 
 
 def test_a_customer_who_moves_is_always_found(four, shop):

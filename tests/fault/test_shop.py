@@ -52,6 +52,17 @@ def test_a_checkout_can_be_repeated(cluster):
         assert shop.read("products", "mug")["stock"] == 3 and len(shop.cart("ann")) == len(shop.latest_orders("ann")) == 1
 
 
+def test_customers_are_found_by_their_records(cluster):
+    """The indexes follow any write to a record, so the shop keeps no second key for them."""
+    with ringfort.Client(**options(cluster)) as store:
+        shop = runpy.run_path(str(SHOP / "shop.py"))["Shop"](store)
+        shop.create_tables()
+        assert shop.register("bob", "bob@example.com", "Cork") and shop.register("ann", "ann@example.com", "Cork")
+        assert (shop.in_city("Cork"), shop.by_email("bob@example.com"), shop.by_email("eve@example.com")) == (["ann", "bob"], "bob", None)
+        store.merge_patch("bob", {"city": "Biel/Bienne"}, table="customers")
+        assert (shop.in_city("Cork"), shop.in_city("Biel/Bienne")) == (["ann"], ["bob"])
+
+
 def insist(call, *arguments):
     while True:
         with contextlib.suppress(ringfort.Error):
