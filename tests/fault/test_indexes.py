@@ -87,6 +87,7 @@ def test_bad_index_files_are_rebuilt(harm):
         for node in cluster.nodes:
             files = index_files(node)
             assert len(files) >= 10
+            cluster.cli("storage", "verify", node.dir / "data")
             contents = [file.read_bytes() for file in files]
             for file, own, other in zip(files, contents, contents[1:] + contents[:1], strict=True):
                 if harm == "deleted":

@@ -118,6 +118,19 @@ seeds("manifest", struct.pack("<IIIIHHIQQQ", 0x524D4652, 0, 112, 1, 2, 1, 0, 1, 
       + struct.pack("<II7Q", 4, 0, 1, 100, 0, 5, 9, 77, 1))
 
 
+def index_result(keys, reach, reverse=False, skipped=b"", gaps=b""):
+    def sized(form, content):
+        return struct.pack(form, len(content)) + content
+    lists = [b"".join(sized("<H", head + bytes([key])) for key in listed) for head, listed in ((b"\0", skipped), (b"\1t\0\1", keys))]
+    return struct.pack("<IBB", 3, reverse, bool(gaps)) + sized("<I", lists[0]) + sized("<I", lists[1]) + sized("<H", reach) + sized("<H", gaps)
+
+
+seeds("index_result", *(bytes([len(first)]) + first + second for first, second in (
+    (index_result(b"ac", b"\2", skipped=b"s"), index_result(b"bcd", b"\1t\0\1e", gaps=struct.pack("<QQ", 1, 9))),
+    (index_result(b"ca", b"\1", True), index_result(b"dcb", b"\1", True)),
+    (b"", struct.pack("<QQIBBHBHBH", 7, 0, 10, 0, 0, 1, 1, 1, 2, 0)))))
+
+
 def lz4(head, byte, n):
     """The LZ4 encoding of `head` and n repetitions of the byte."""
     def more(size):

@@ -9,6 +9,7 @@ from harness.fleet import Fleet
 from harness.metrics import scrape
 from harness.preload import restart_with_slow_disk
 from harness.settings import PATIENT, SHORT_TIMEOUT
+from harness.tables import make_table
 
 SLOW = "/admin/v1/slow-requests"
 ITEMS = "/api/v1/tables/default/items"
@@ -93,6 +94,18 @@ def test_every_kind_of_request(four, number, operation, method, path, more):
     assert (entry["operation"], entry["table"]) == (operation, "default") and entry["duration_us"] > DELAY_US
     assert entry["replica_us"] > DELAY_US and entry["replica"] in [node.name for node in frozen], entry
     assert slow_count(coordinator, "ringfort_request_duration_seconds", operation=operation) == before + 1
+
+
+def test_an_index_query(four):
+    coordinator, *frozen = four.nodes[:3]
+    make_table(four, "indexed", "indexes: {by_a: /a}")
+    assert coordinator.put("k", '{"a": "secret"}', table="indexed").ok
+    assert while_frozen(frozen, lambda: coordinator.request("POST", "/api/v1/tables/indexed/indexes/by_a/query", json={"where": {"/a": "secret"}},
+                                                            headers=traced(16))).ok
+    entry = entry_of(coordinator, 16)
+    assert (entry["operation"], entry["table"]) == ("queryIndex", "indexed") and "secret" not in coordinator.log()
+    assert entry["replica_us"] > DELAY_US and entry["replica"] in [node.name for node in frozen], entry
+    assert slow_count(coordinator, "ringfort_request_duration_seconds", operation="queryIndex") == 1
 
 
 @pytest.mark.slow

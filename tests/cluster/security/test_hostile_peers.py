@@ -12,7 +12,7 @@ from harness.edge import Raw, crc32c, frame, frames, hello, make_cert
 
 pytestmark = pytest.mark.bad_input
 WRITE, WRITE_ACK, READ, READ_ACK, HINT, UNKNOWN, SYN, ACK, DELTA, ASK, SAY, PROBE, PROBE_ACK = 2, 3, 4, 5, 6, 8, 32, 33, 34, 35, 36, 37, 38
-LIST, LIST_ACK, CHANGED = 11, 12, 13
+LIST, LIST_ACK, CHANGED, QUERY = 11, 12, 13, 14
 BUNDLED = 0x8000
 DIFFERS = 19  # has other owners than the sender
 
@@ -164,7 +164,8 @@ class Liar:
 
     def frame(self):
         rng = self.rng
-        kind = rng.choice([WRITE, WRITE_ACK, READ, READ_ACK, HINT, UNKNOWN, SYN, ACK, DELTA, ASK, SAY, PROBE, PROBE_ACK, LIST, LIST_ACK, CHANGED, rng.randrange(1 << 16)])
+        kind = rng.choice([WRITE, WRITE_ACK, READ, READ_ACK, HINT, UNKNOWN, SYN, ACK, DELTA, ASK, SAY, PROBE, PROBE_ACK, LIST, LIST_ACK, CHANGED, QUERY,
+                           rng.randrange(1 << 16)])
         key = b"lie %d" % rng.randrange(50)
         table = rng.choice([self.table, self.table, 1, 2, self.number()])
         item = row(key, bytes(rng.randrange(200)), rng.choice([1 << 40, int(time.time() * 1000) << 16, self.number()]), self.number(),
@@ -179,6 +180,8 @@ class Liar:
             READ_ACK: (struct.pack("<BQQBQQ", rng.randrange(12), self.number(), 9, rng.randrange(2), self.number(), 0), rng.choice([b"", item])),
             LIST: (struct.pack("<IIQQBIIIQQBH", 2000, 0, table, 0, 0, rng.randrange(17), rng.choice([16, 16, 0, 3]), rng.randrange(1 << 20),
                                self.number(), rng.choice([(1 << 64) - 1, self.number()]), rng.randrange(2), 3) + b"lie", b""),
+            QUERY: (struct.pack("<IIQQBHQQIBBHBHBH", 2000, 0, table, 0, 0, 30, self.number(), rng.choice([0, self.number()]), rng.randrange(5000),
+                                rng.randrange(2), rng.randrange(2), 1, rng.randrange(3), 1, rng.randrange(4), 0), b""),
             CHANGED: (struct.pack("<Q", self.number()), b""),
             LIST_ACK: (struct.pack("<BQQQBH", rng.randrange(12), 1, 1, self.number(), rng.randrange(2), 0), row(b"-", item * rng.randrange(3), 1 << 40, 1, 0)),
             ASK: (struct.pack("<Q", rng.randrange(4)), self.body(ASK)), SAY: (struct.pack("<Q", rng.randrange(4)), self.body(SAY)),
