@@ -93,6 +93,9 @@ def the_other_calls(probe):
     ask(f"GET {ADMIN}/tables/carts/rows")
     probe.node.request("PUT", f"{ADMIN}/tables/indexed", data="version: 1\ntable: indexed\nindexes: {by_total: /total}\n").raise_for_status()
     assert ask(f"GET {ADMIN}/tables/indexed/indexes").json()["indexes"]
+    for key in "ab":
+        probe.node.put(key, '{"total": 1}', table="indexed").raise_for_status()
+    assert ask("POST /api/v1/tables/indexed/indexes/by_total/query", {"where": {"/total": 1}, "limit": 1, "values": True}).json()["cursor"]
     ask(f"DELETE {ADMIN}/tables/carts")
     ask(f"POST {ADMIN}/plan", {"replace": [{"node": "n3", "by": "n4"}]})
     ask(f"DELETE {ADMIN}/plan")

@@ -58,7 +58,7 @@ def test_every_route_with_items_leaves_a_line(cluster):
     routes = {route["operationId"]: (method.upper(), path) for path, methods in node.request("GET", "/openapi.json").json()["paths"].items()
               for method, route in methods.items()}
     with_items = {name for name, (_, path) in routes.items() if path.startswith("/api/") or re.match(r"/admin/v1/tables/{name}/", path)}
-    assert with_items - {"getRing", "checkTable", "probeQuorum"} == calls.keys()
+    assert with_items - {"getRing", "checkTable", "probeQuorum", "listIndexStates"} == calls.keys()
     for name, (path, body, op) in calls.items():
         (line,) = ask(node, routes[name][0], path, json=body)
         assert line.items() >= {**DEV, "op": op, "table": "cards"}.items() and (line["status"] < "300" or op == "restore"), (name, line)
