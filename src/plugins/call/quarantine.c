@@ -248,11 +248,12 @@ void rf_quarantine_count(struct rf_plugin_use *use, enum rf_operation operation,
     struct fault *fault = take_fault(&state, use);
     remember(fault->failed_ms, FAILURES_MAX, now_ms);
     changed = true;
-    bool off = fault->off_ms == 0 && all_recent(fault->failed_ms, FAILURES_MAX, now_ms);
-    if (off) {
+    if (fault->off_ms == 0 && all_recent(fault->failed_ms, FAILURES_MAX, now_ms)) {
         switch_off(&state, use, operation, why);
-        atomic_store(&use->off, 1);
         log_off(use, fault);
+    }
+    if (fault->off_ms != 0) { /* the indexes of a table share the count, but each has its own use */
+        atomic_store(&use->off, 1);
     }
     pthread_mutex_unlock(&lock);
 }

@@ -202,7 +202,7 @@ def test_readmes_of_the_clients(site, store, capsys):
     assert run_js(site, example("js").replace("console.log", "show")) == [*ANN[:-21:-1], ANN[:-21:-1]]
 
 
-@pytest.mark.parametrize("page", ["key-groups.md", "modelling.md", "conditional.md",
+@pytest.mark.parametrize("page", ["key-groups.md", "modelling.md", "conditional.md", "indexes.md",
                                   *(pytest.param(page, marks=pytest.mark.slow) for page in ("updates.md", "import.md"))])
 def test_manual(site, tmp_path, page):
     """The page's commands succeed in one shell, and print what stands below them."""

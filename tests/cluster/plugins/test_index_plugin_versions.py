@@ -108,6 +108,20 @@ def test_a_crashing_plugin_is_disabled_and_enabled(cluster):
     assert found_keys(first, "t", "first") == ["good"]
 
 
+def test_a_disabled_plugin_does_not_keep_crashing_for_another_index(cluster):
+    first = cluster.nodes[0]
+    table_command(cluster, "apply", "t", BOTH)
+    for i in range(4):
+        assert first.put(f"bad{i}", "!", table="t", w=3).ok
+    for index in ("first", "last"):
+        wait_state(first, "t", index, "plugin_disabled")
+    for i in range(4):
+        assert first.delete(f"bad{i}", table="t", w=3).ok
+    cluster.ask(first, "plugin", "enable", "index-byte")
+    for index in ("first", "last"):
+        wait_state(first, "t", index, "ready")
+
+
 def test_health_reports_too_many_skipped_items(cluster):
     """Such a replica answers no queries, so `can-stop` does not count it, but only for tables with indexes."""
     first = cluster.nodes[0]

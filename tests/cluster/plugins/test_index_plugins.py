@@ -1,6 +1,5 @@
 """Index plugins from their author's view: the check, the templates, the tutorial, and replaying a call that failed on a node."""
 import os
-import re
 
 import pytest
 from harness.cluster import BIN, ROOT
@@ -69,4 +68,4 @@ def test_an_index_needs_both_operations(tmp_path):
 
 def test_geohash_tutorial(tmp_path):
     """The commands that build, check and change the plugin print what the page shows."""
-    follow_guide(re.sub(r"\n## Query the index\n.*?(?=\n## )", "", read("plugins/indexes.md"), flags=re.S), tmp_path, ENV)
+    follow_guide(read("plugins/indexes.md"), tmp_path, ENV)
