@@ -338,9 +338,12 @@ void rf_sim_maybe_query(struct rf_sim *sim, uint32_t node)
         rf_sim_random(sim, ONE_IN) != 0) {
         return;
     }
-    struct rf_sim_node *other = &sim->nodes[rf_sim_random(sim, sim->n_nodes)];
-    if (!rf_sim_is_calm(sim) && other->up && rf_sim_random(sim, 8) == 0) {
-        rf_sim_store_disturb_indexes(other->store, &sim->rng);
+    /* A fault on one replica is mostly hidden by the others. */
+    bool disturbs = !rf_sim_is_calm(sim) && rf_sim_random(sim, 12) == 0;
+    for (uint32_t i = 0; disturbs && i < sim->n_nodes; i++) {
+        if (sim->nodes[i].up && rf_sim_random(sim, 2) == 0) {
+            rf_sim_store_disturb_indexes(sim->nodes[i].store, &sim->rng);
+        }
     }
     begin_query(sim, node, rf_sim_random(sim, 5) == 0);
 }
