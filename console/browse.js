@@ -93,6 +93,15 @@ field("browse").addEventListener("submit", event => {
   begin({reverse, readPage: (limit, cursor) => get(`${path}?${new URLSearchParams({...range, limit: String(limit), ...cursor && {cursor}})}`)});
 });
 
+// Suggests the indexes of the chosen table. If that fails, the name can still be typed.
+field("index").addEventListener("focus", async () => {
+  const chosen = field("table").value;
+  show("index-names");
+  /** @type {{indexes: {name: string}[]}} */
+  const {indexes} = await get(`/admin/v1/tables/${encodeURIComponent(chosen)}/indexes?this_node=true`).catch(() => ({indexes: []}));
+  if (chosen === field("table").value) show("index-names", indexes.map(({name}) => html("option", {value: name})));
+});
+
 field("where").addEventListener("input", () => field("where").setCustomValidity(""));
 field("query").addEventListener("submit", event => {
   event.preventDefault();

@@ -55,6 +55,9 @@ TYPESCRIPT = """import { Client, Locked, type Change } from "ringfort";
 export async function use(store: Client): Promise<string | undefined> {
   const fence: bigint = await store.lock("a", (lock) => lock.signal.aborted ? Promise.reject(Locked) : lock.fence);
   const change: Change | void = (await store.changes().next()).value;
+  for await (const item of store.query("by_id", { "/id": fence }, { limit: 1, group: "ann/" })) await store.delete(item.key);
+  // @ts-expect-error: a query has no prefix
+  await store.queryPage("by_id", {}, { cursor: "", prefix: "a" });
   // @ts-expect-error: a value is no number
   await store.put("a", fence);
   return change && change.kind === "item" ? change.item.value.toString("utf8") : (await store.page()).cursor;

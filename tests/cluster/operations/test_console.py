@@ -218,6 +218,9 @@ def test_querying_an_index(browser, shared):
             page.shows(selector, pattern)
 
         page.choose_key("orders", "")
+        page.find("index").click()
+        suggested = "return [...document.getElementById('index').list.options].map(one => one.value).sort()"
+        until(lambda: browser.execute_script(suggested) == ["by_id", "by_status", "per_customer"], "the indexes are suggested")
         query("by_status", '{"/status": "open", "/n": {"lt": 240}}', "#list-state", "^100 keys so far, in ascending order of the index by_status")
         page.find("more").click()
         page.shows("#list-state", "^120 keys, ")
