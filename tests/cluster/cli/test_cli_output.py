@@ -36,7 +36,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         cert rotate-ca start --dir c; cert status
         profile save p; profile ls; profile show; profile use p; config check c/n1/ringfort.yaml; config explain limits; config defaults; config show
         config reload; table apply t.yaml; table apply t.yaml; table diff t.yaml; table diff t2.yaml; table ls; table show t; put k v --table t
-        import --table t; get k --table t; ls --table t; query i --table t
+        import --table t; get k --table t; ls --table t; query i --table t; table indexes t
         watch k --table t --limit 1; export --table t; table stats t; role set r t --allow read; role ls
         token create a --role r; token rotate a; token ls; token revoke a; role rm r; token activate --all
         status; health; slow; hints; ring; ring locate k; ring plan; log level info; clock accept
