@@ -32,6 +32,7 @@ def check_when_available(model, nodes, n_queries=20, **more):
     until(passes, "queries succeed", 120)
 
 
+@pytest.mark.smoke
 @pytest.mark.settings(NO_DEATH)
 def test_after_expiry_compaction_and_restart_with_a_frozen_node():
     with Cluster(5) as cluster:
@@ -61,6 +62,7 @@ def test_after_expiry_compaction_and_restart_with_a_frozen_node():
         model.check(nodes[4:])  # through the node that has missed writes
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_a_strong_query_needs_a_quorum_for_every_key(cluster):
     first = cluster.nodes[0]
@@ -74,7 +76,8 @@ def test_a_strong_query_needs_a_quorum_for_every_key(cluster):
     model.check([first], consistency="eventual")
 
 
-@pytest.mark.parametrize("harm", ["deleted", "truncated", "flipped", "swapped"])
+@pytest.mark.parametrize("harm", [pytest.param("flipped", marks=pytest.mark.smoke),
+                                  *(pytest.param(harm, marks=pytest.mark.slow) for harm in ("deleted", "truncated", "swapped"))])
 def test_bad_index_files_are_rebuilt(harm):
     """All replicas have the fault, so no healthy one can hide a wrong result."""
     with Cluster(4) as cluster:
@@ -102,6 +105,7 @@ def test_bad_index_files_are_rebuilt(harm):
         assert all(node.metric("ringfort_lost_partitions") == 0 and index_files(node) for node in cluster.nodes)
 
 
+@pytest.mark.slow
 def test_after_a_join_a_lost_disk_a_departure_and_a_restore(tmp_path):
     with Cluster(4) as cluster:
         model = Orders(cluster.nodes[0], "orders", random.Random(7))
@@ -121,6 +125,7 @@ def test_after_a_join_a_lost_disk_a_departure_and_a_restore(tmp_path):
         model.check(cluster.nodes, table="restored")
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH, {"storage.memtable": "256KiB"})
 def test_acknowledged_writes_are_found_while_nodes_are_killed():
     """One client moves items between two terms, and queries after each write. Flushes and compactions run when the nodes die."""

@@ -96,6 +96,7 @@ def test_every_kind_of_request(four, number, operation, method, path, more):
     assert slow_count(coordinator, "ringfort_request_duration_seconds", operation=operation) == before + 1
 
 
+@pytest.mark.slow
 def test_an_index_query(four):
     coordinator, *frozen = four.nodes[:3]
     make_table(four, "indexed", "indexes: {by_a: /a}")
