@@ -3,6 +3,7 @@
 #include "base/assert.h"
 
 #define FIRST_CHUNK 256u
+#define CACHE_LINE 64u
 
 /* The position follows `next`. */
 struct rf_entry_node {
@@ -38,6 +39,15 @@ static bool is_below(const struct rf_entry_node *node, uint64_t token, struct rf
     return node->token != token ? node->token < token : rf_slice_cmp(position_of(node), cut) < 0;
 }
 
+/* A search mostly waits for memory. A node usually spans two cache lines, and the address of its position depends on its height in the first. */
+static void prefetch(const struct rf_entry_node *node)
+{
+    if (node != NULL) {
+        __builtin_prefetch(node);
+        __builtin_prefetch((const char *)node + CACHE_LINE);
+    }
+}
+
 /* Returns the last node below the cut, or NULL. @param ret_links for each level in use, the link to the first node that is not below it */
 static struct rf_entry_node *find(struct rf_entry_list *list, uint64_t token, struct rf_slice cut,
                                   struct rf_entry_node **ret_links[RF_ENTRY_LIST_LEVELS])
@@ -46,7 +56,12 @@ static struct rf_entry_node *find(struct rf_entry_list *list, uint64_t token, st
     uint32_t              level = list->height;
     do {
         level--;
-        while (links[level] != compared && is_below(links[level], token, cut)) {
+        while (links[level] != compared) {
+            prefetch(links[level]);
+            prefetch(links[level == 0 ? 0 : level - 1]); /* in case the search descends here */
+            if (!is_below(links[level], token, cut)) {
+                break;
+            }
             below = links[level];
             links = below->next;
         }
