@@ -42,16 +42,32 @@ void rf_index_walk_add_memtable(struct rf_index_walk *walk, const struct rf_scan
     walk->sources[walk->n_sources++] = (struct rf_walk_source){.part = part, .list = list};
 }
 
-/* May the file have entries in the walk's range? Most are ruled out here, by their bounds or their Bloom filter. */
-static bool may_match(const struct rf_index_walk *walk, const struct rf_index_file *file)
+/* Does one dead span cover all terms of the file? Opening the file would cost two seeks: to the span, and past it.
+ * Such a span has absorbed the others, so only the first one is checked. */
+static bool is_all_stale(const struct rf_scanned_file *file, uint64_t token)
 {
-    struct rf_walk_context *context = walk->context;
-    struct rf_slice         near = rf_buf_slice(&walk->reach);
+    if (file->dead_spans == NULL) {
+        return false;
+    }
+    struct rf_slice     spans = rf_slice(file->dead_spans->data, file->dead_spans->size);
+    struct rf_dead_span span;
+    return rf_dead_spans_next(&spans, &span) && span.token == token &&
+           rf_slice_cmp(span.first, file->index->first) <= 0 &&
+           rf_slice_cmp(span.last, file->index->last) >= 0;
+}
+
+/* May the file have current entries in the walk's range? Most are ruled out here, by their bounds or their Bloom filter. */
+static bool may_match(const struct rf_index_walk *walk, const struct rf_scanned_file *scanned)
+{
+    const struct rf_index_file *file = scanned->index;
+    struct rf_walk_context     *context = walk->context;
+    struct rf_slice             near = rf_buf_slice(&walk->reach);
     if (near.data[0] == RF_POSITION_SKIPPED) {
         return file->n_skipped != 0;
     }
     if (file->first.size == 0 || rf_slice_cmp(file->first, walk->reverse ? near : walk->far) >= 0 ||
-        rf_slice_cmp(file->last, walk->reverse ? walk->far : near) < 0) {
+        rf_slice_cmp(file->last, walk->reverse ? walk->far : near) < 0 ||
+        is_all_stale(scanned, context->token)) {
         return false;
     }
     return walk->term.size == 0 ||
@@ -62,7 +78,7 @@ static bool may_match(const struct rf_index_walk *walk, const struct rf_index_fi
 void rf_index_walk_add_file(struct rf_index_walk *walk, const struct rf_scanned_part *part,
                             const struct rf_scanned_file *file)
 {
-    if (may_match(walk, file->index)) {
+    if (may_match(walk, file)) {
         walk->sources[walk->n_sources++] = (struct rf_walk_source){.part = part, .file = file};
     }
 }
@@ -173,7 +189,7 @@ static struct rf_result open_source(struct rf_index_walk *walk, struct rf_walk_s
 {
     struct rf_slice cut = rf_buf_slice(&walk->reach);
     source->is_open = true;
-    if (source->list != NULL) {
+    if (source->file == NULL) {
         set_node(walk, source,
                  rf_entry_list_seek(source->list, walk->context->token, cut, walk->reverse));
         return rf_result(RF_OK);
