@@ -6,20 +6,9 @@ import importlib
 import json
 import pathlib
 
-from rig import Figure, Rig
+from rig import Rig, show
 
 SUBJECTS = sorted(path.stem for path in pathlib.Path(__file__).parent.glob("*.py") if path.stem not in ("__main__", "rig"))
-
-
-def number(value: float) -> str:
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
-
-
-def show(figure: Figure) -> str:
-    text = f"  {figure.what:68} {number(figure.value):>9} {figure.unit}"
-    if figure.base:
-        text += f", {number(figure.value / figure.base)} times {figure.compared_with} ({number(figure.base)})"
-    return text + (f"  [aim: {figure.aim}]" if figure.aim else "")
 
 
 def main() -> None:

@@ -1,4 +1,4 @@
-"""What the measurements of `./dev bench growth` and `./dev bench large` share: development clusters, and the figures that they report."""
+"""What the measurements of `./dev bench growth`, `large` and `indexes` share: development clusters, and the figures that they report."""
 import http.client
 import json
 import os
@@ -24,6 +24,17 @@ class Figure(NamedTuple):
     base: float | None = None
     compared_with: str = ""
     aim: str = ""
+
+
+def number(value: float) -> str:
+    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
+
+
+def show(figure: Figure) -> str:
+    text = f"  {figure.what:68} {number(figure.value):>9} {figure.unit}"
+    if figure.base:
+        text += f", {number(figure.value / figure.base)} times {figure.compared_with} ({number(figure.base)})"
+    return text + (f"  [aim: {figure.aim}]" if figure.aim else "")
 
 
 def link_bytes(ports: Iterable[int]) -> int:
