@@ -5,10 +5,11 @@
 #include "storage/part/index_walk.h"
 #include "storage/part/memtable_index.h"
 
-/* Entries that a walk visits at most: about two milliseconds on the owner thread, and a hundred on another one. */
+/* Entries that a walk visits at most: about two milliseconds on the owner thread. Another thread may have to read from the disk for each one,
+ * and must still finish well within a request's timeout. */
 #define VISITS_MEMTABLES 8192u
 #define VISITS_OWNER 1024u
-#define VISITS_OTHER 32768u
+#define VISITS_OTHER 4096u
 #define WALK_BYTES                                                                                 \
     (32u * 1024) /* of each part's unindexed rows, so that a small table needs no retry */
 
