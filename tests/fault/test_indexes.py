@@ -1,4 +1,5 @@
 """Index queries return what a model has, after expiry, compaction, restarts, corrupt index files, a join and a restore, and while nodes fail."""
+import contextlib
 import json
 import random
 import threading
@@ -14,6 +15,15 @@ from harness.settings import NO_DEATH, SHORT_DEATH
 
 def index_files(node):
     return sorted((node.dir / "data").rglob("*.idx"))
+
+
+def with_times(files):
+    """A compaction may delete some of the files meanwhile."""
+    found = set()
+    for file in files:
+        with contextlib.suppress(FileNotFoundError):
+            found.add((file, file.stat().st_mtime_ns))
+    return found
 
 
 def compact(*nodes):
@@ -48,11 +58,11 @@ def test_after_expiry_compaction_and_restart_with_a_frozen_node():
         model.check(nodes)
         compact(*nodes)
         model.change(nodes[2], 100)
-        before = {node: index_files(node) for node in nodes}
         each(lambda node: node.kill(), nodes)
+        before = {node: with_times(index_files(node)) for node in nodes}
         cluster.start_all()
-        assert all(files and set(files) <= set(index_files(node)) for node, files in before.items()), "a start keeps the index files"
         check_when_available(model, nodes)
+        assert all(files & with_times(index_files(node)) for node, files in before.items()), "a start does not rebuild the index files"
         nodes[4].freeze()
         try:
             model.change(nodes[0], 100)

@@ -166,7 +166,7 @@ def test_the_same_methods():
     def methods(client):
         return {name: [str(one) for one in inspect.signature(method).parameters.values()]
                 for name, method in vars(client).items() if name[0] != "_"}
-    assert methods(ringfort.Client) == methods(ringfort.AsyncClient) and len(methods(ringfort.Client)) == 21
+    assert methods(ringfort.Client) == methods(ringfort.AsyncClient) and len(methods(ringfort.Client)) == 23
 
 
 def test_routes():
