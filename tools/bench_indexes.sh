@@ -3,4 +3,4 @@
 # Usage: tools/bench_indexes.sh BIN [OPTIONS]; --help lists the options.
 set -euo pipefail
 bench=$(dirname "$(readlink -f "$0")")/../bench
-PYTHONPATH=$bench/growth:$bench/large exec python3 "$bench/indexes/measure.py" "$@"
+PYTHONPATH=$bench/growth:$bench/large exec python3 "$bench/indexes/index_costs.py" "$@"

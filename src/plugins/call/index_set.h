@@ -4,6 +4,7 @@
 #define RF_PLUGINS_CALL_INDEX_SET_H
 
 #include "base/name.h"
+#include "base/slice.h"
 #include "plugins/call/guard.h"
 
 #define RF_INDEXES_MAX 8u
