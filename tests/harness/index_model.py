@@ -12,7 +12,9 @@ indexes:
   by_email: {options: {fields: /email, fold_case: true}}
   per_customer: {options: {fields: /total}, scope: group}
 """
-STATUSES, TAGS, CUSTOMERS = ["open", "paid", "sent"], ["gift", "girl", "bulk", "rush"], ["ann", "bob", "cy"]
+STATUSES, TAGS = ["open", "paid", "sent"], ["gift", "girl", "bulk", "rush"]
+# Two large key groups, and enough small ones that every node has some.
+CUSTOMERS = ["ann", "bob"] * 8 + [f"c{i}" for i in range(40)]
 
 
 def ask(node, table, index, token=None, **body):
@@ -78,7 +80,8 @@ class Orders:
         """Draws n changes as {key: bytes or None}, and applies them to the model."""
         changes = {}
         for _ in range(n):
-            key, kind = f"{self.rng.choice(CUSTOMERS)}/{self.rng.randrange(150):03}", self.rng.random()
+            customer, kind = self.rng.choice(CUSTOMERS), self.rng.random()
+            key = f"{customer}/{self.rng.randrange(8 * CUSTOMERS.count(customer)):03}"
             self.orders.pop(key, None)
             changes[key] = None if kind < 0.15 else b"\xff not JSON"
             if kind >= 0.2:
