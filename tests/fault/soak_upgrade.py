@@ -19,11 +19,14 @@ import uuid
 
 from harness.clients import run
 from harness.cluster import BIN, ROOT, Cluster, Node, Threads, attempt, release_of, until
+from harness.engines import flush
 from harness.faultlib import ConditionalLoad, RetryingLoad, check_history, final_reads, settled
 from harness.feeds import Reader, listed
+from harness.index_model import DEFINITION, Orders, ask
 from harness.regions import redefine, replication
 from harness.settings import SHORT_DEATH, SHORT_TIMEOUT
 from harness.shipped import ShippedLoad
+from harness.tables import apply
 from harness.transfer import environment
 from harness.updates import patch
 
@@ -222,7 +225,23 @@ def pass_accepted_loss(cluster, node, followers):
         followers[one] = one.n_listings()
 
 
+def check_indexes(cluster, node, orders):
+    """Indexes are refused until all nodes are upgraded. Then they also cover the rows that the old release has stored."""
+    def define():
+        return apply(node, f"version: 1\ntable: orders\n{DEFINITION}", "orders")
+    orders.change(node, 100)
+    if len(cluster.upgraded) < len(cluster.nodes):
+        assert (answer := define()).status_code == 409 and "upgrade" in answer.text, answer.text
+        assert ask(node, "orders", "by_total").status_code == 404
+    else:
+        until(lambda: define().ok, "the indexes are accepted")
+        orders.check_when_available(cluster.nodes)
+
+
 def roll(cluster, rng, loads, token, followers):
+    orders = Orders(cluster.nodes[0], "orders", rng, definition=DEFINITION.partition("indexes:")[0])
+    orders.change(cluster.nodes[0], 400)
+    flush(*cluster.nodes)
     follow(cluster, cluster.nodes[0], OLD)
     for turn, node in enumerate(rng.sample(cluster.nodes, len(cluster.nodes))):
         cluster.upgrade(node)
@@ -239,6 +258,7 @@ def roll(cluster, rng, loads, token, followers):
         assert f'"updated-{node.name}"' in lines and '"listing"' not in lines, lines
         check_followers(cluster, followers)
         check_features(node)
+        check_indexes(cluster, node, orders)
         pass_accepted_loss(cluster, node, followers)
         for one in (node, other):
             compare(one)

@@ -6,8 +6,9 @@ import threading
 
 import pytest
 from harness.backups import run, write
-from harness.cluster import Cluster, attempt, each, until
+from harness.cluster import Cluster, Node, attempt, each, until
 from harness.data_files import flip
+from harness.disks import cut_power, ext4_disk, small_disks
 from harness.engines import flush, wait_healthy
 from harness.index_model import Orders, Unavailable, ask, keys
 from harness.settings import NO_DEATH, SHORT_DEATH
@@ -31,17 +32,6 @@ def compact(*nodes):
         assert node.request("POST", "/admin/v1/compactions?wait=true", timeout=120).ok
 
 
-def check_when_available(model, nodes, n_queries=20, **more):
-    """Queries may get 503 for a while, but no wrong result."""
-    def passes():
-        try:
-            model.check(nodes, n_queries, **more)
-        except Unavailable:
-            return False
-        return True
-    until(passes, "queries succeed", 120)
-
-
 @pytest.mark.smoke
 @pytest.mark.settings(NO_DEATH)
 def test_after_expiry_compaction_and_restart_with_a_frozen_node():
@@ -61,7 +51,7 @@ def test_after_expiry_compaction_and_restart_with_a_frozen_node():
         each(lambda node: node.kill(), nodes)
         before = {node: with_times(index_files(node)) for node in nodes}
         cluster.start_all()
-        check_when_available(model, nodes)
+        model.check_when_available(nodes)
         assert all(files & with_times(index_files(node)) for node, files in before.items()), "a start does not rebuild the index files"
         nodes[4].freeze()
         try:
@@ -110,7 +100,7 @@ def test_bad_index_files_are_rebuilt(harm):
                 else:
                     file.write_bytes(own[:len(own) // 2] if harm == "truncated" else other)
         cluster.start_all()
-        check_when_available(model, cluster.nodes, 40)
+        model.check_when_available(cluster.nodes, 40)
         wait_healthy(cluster)
         assert all(node.metric("ringfort_lost_partitions") == 0 and index_files(node) for node in cluster.nodes)
 
@@ -126,9 +116,9 @@ def test_after_a_join_a_lost_disk_a_departure_and_a_restore(tmp_path):
             thread = threading.Thread(target=step)
             thread.start()
             while thread.is_alive():
-                check_when_available(model, cluster.nodes[:1], 2)
+                model.check_when_available(cluster.nodes[:1], 2)
             thread.join()
-            check_when_available(model, cluster.nodes)
+            model.check_when_available(cluster.nodes)
         assert len(cluster.nodes) == 4 and cluster.nodes[-1].name == "n5"
         run("create", "--to", tmp_path, "--table", "orders", cluster=cluster)
         run("restore", "--from", tmp_path, "--table", "orders", "--as", "restored", cluster=cluster)
@@ -171,3 +161,24 @@ def test_acknowledged_writes_are_found_while_nodes_are_killed():
             done.set()
             thread.join()
         assert all(checked) and all(index_files(node) for node in cluster.nodes)
+
+
+@pytest.mark.slow
+@pytest.mark.settings(SHORT_DEATH, {"storage.memtable": "256KiB"})
+def test_acknowledged_writes_are_found_after_power_cuts():
+    """The power fails while flushes and compactions write index files. Values that are not JSON keep them busy."""
+    with small_disks(["n1", "n2", "n3", "n4"], "2g", ext4_disk, nodes=4) as cluster:
+        rng, nodes = random.Random(9), cluster.nodes
+        model = Orders(nodes[0], "orders", rng)
+        for victims in (nodes, nodes[1:2], nodes[2:], nodes, nodes):
+            write(nodes[0], "orders", {f"c{i}/filler": rng.randbytes(20_000) for i in range(40)})
+            model.change(nodes[0], 300)
+            for node in victims:
+                assert node.request("POST", rng.choice(("/admin/v1/flush", "/admin/v1/compactions"))).ok
+            model.change(nodes[0], rng.randrange(1, 20))
+            cut_power(*victims)
+            each(Node.start, victims)
+            cluster.settle()
+            model.check_when_available(nodes)
+        wait_healthy(cluster)
+        assert all(index_files(node) for node in nodes)

@@ -3,6 +3,7 @@ import base64
 import json
 
 from harness.backups import make_table, write
+from harness.cluster import until
 
 DEFINITION = """key_groups: {delimiter: "/"}
 indexes:
@@ -72,9 +73,9 @@ def random_query(rng):
 
 class Orders:
     """`orders` has what the table holds: {key: order}, without the values that are not JSON."""
-    def __init__(self, node, table, rng, more=""):
+    def __init__(self, node, table, rng, more="", definition=DEFINITION):
         self.table, self.rng, self.orders = table, rng, {}
-        make_table(node, table, DEFINITION + more)
+        make_table(node, table, definition + more)
 
     def changes(self, n):
         """Draws n changes as {key: bytes or None}, and applies them to the model."""
@@ -103,3 +104,13 @@ class Orders:
             items = walk(nodes, table or self.table, index, **body, **more)
             assert [item["key"] for item in items] == [key for _, key in sorted(places, reverse=body["reverse"])], (index, body)
             assert all(json.loads(base64.b64decode(item["value"])) == self.orders[item["key"]] if body["values"] else "value" not in item for item in items)
+
+    def check_when_available(self, nodes, n_queries=20, **more):
+        """Queries may get 503 for a while, but no wrong result."""
+        def passes():
+            try:
+                self.check(nodes, n_queries, **more)
+            except Unavailable:
+                return False
+            return True
+        until(passes, "queries succeed", 120)
