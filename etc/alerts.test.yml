@@ -427,6 +427,31 @@ tests:
               action: "See the logs of its pods."
     promql_expr_test:
       - {expr: 'ALERTS{alertname="RingfortBackupMissing"}', eval_time: 2m, exp_samples: []}
+  # The job of the namespace db has never succeeded.
+  - interval: 1m
+    input_series:
+      - {series: 'ringfort_backup_recoverable_until_timestamp_seconds{job="node", cluster="prod"}', values: -1800 -1800 100}
+      - {series: 'kube_cronjob_created{namespace="db", cronjob="ringfort-backup-log"}', values: -1800x2}
+      - {series: 'kube_cronjob_created{namespace="test", cronjob="ringfort-backup-log"}', values: -9000x2}
+      - {series: 'kube_cronjob_status_last_successful_time{namespace="test", cronjob="ringfort-backup-log"}', values: 0x2}
+    alert_rule_test:
+      - {alertname: RingfortLogArchiveBehind, eval_time: 0m}
+      - alertname: RingfortLogArchiveBehind
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: prod}
+            exp_annotations:
+              summary: "Point-in-time recovery of prod is not possible for the last 30 minutes."
+              action: "See `journalctl -u ringfort-backup-log`, and `ringfort backup ls`."
+      - {alertname: RingfortLogArchiveBehind, eval_time: 2m}
+      - {alertname: RingfortLogArchiveJobBehind, eval_time: 0m}
+      - alertname: RingfortLogArchiveJobBehind
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: db, cronjob: ringfort-backup-log}
+            exp_annotations:
+              summary: "ringfort-backup-log has not succeeded for more than 30 minutes."
+              action: "See the logs of its pods, and `ringfort backup ls`."
   - interval: 1m
     input_series: []
     alert_rule_test:

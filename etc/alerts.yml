@@ -240,6 +240,22 @@ groups:
         annotations:
           summary: "{{ $labels.cronjob }} has not succeeded for more than 30 hours."
           action: "See the logs of its pods."
+      # These two suit `ringfort backup log` every five minutes. Its job also fails if the present is not recoverable.
+      - alert: RingfortLogArchiveBehind
+        expr: time() - max by (cluster) (ringfort_backup_recoverable_until_timestamp_seconds) > 30 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "Point-in-time recovery of {{ $labels.cluster }} is not possible for the last 30 minutes."
+          action: "See `journalctl -u ringfort-backup-log`, and `ringfort backup ls`."
+      - alert: RingfortLogArchiveJobBehind
+        expr: |
+          time() - max by (namespace, cronjob) (
+            kube_cronjob_status_last_successful_time{cronjob=~"ringfort.*-backup-log"} or kube_cronjob_created{cronjob=~"ringfort.*-backup-log"}
+          ) > 30 * 60
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cronjob }} has not succeeded for more than 30 minutes."
+          action: "See the logs of its pods, and `ringfort backup ls`."
       # If no backup has ever succeeded, there is no timestamp, so the rules above cannot fire.
       - alert: RingfortBackupMissing
         expr: |

@@ -18,7 +18,7 @@ tls:
 auth:
   tokens_file: tokens.yaml        # to run without authentication, write `auth: none`
 storage:
-  change_log: 1GiB                # write-ahead log retained for the change feed; 0 disables the feed
+  change_log: 1GiB                # write-ahead log retained for the change feed and point-in-time recovery; 0 disables both
 limits:
   idempotency_window: 15m         # how long a retry with the same Idempotency-Key counts as the same write
 # audit:                          # the audit log records who read or changed what

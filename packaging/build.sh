@@ -36,8 +36,7 @@ make_debs() {
     cp -r packaging/debian "$source"
     cp -a "$tree" "$source/usr"
     cp etc/ringfort.service etc/ringfort.logrotate "$source/debian"
-    cp etc/ringfort-backup.service "$source/debian/ringfort.ringfort-backup.service"
-    cp etc/ringfort-backup.timer "$source/debian/ringfort.ringfort-backup.timer"
+    for unit in ringfort-backup{,-log}.{service,timer}; do cp "etc/$unit" "$source/debian/ringfort.$unit"; done
     install -D -m 644 etc/ringfort-backup.default "$source/etc/default/ringfort-backup"
     sed -i "s|@PACKAGER@|$packager|" "$source/debian/control"
     printf 'ringfort (%s) stable; urgency=medium\n\n  * See CHANGELOG.md in /usr/share/doc/ringfort.\n\n -- %s  %s\n' \

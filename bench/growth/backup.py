@@ -25,6 +25,7 @@ class Cost(NamedTuple):
     seconds: float
     cpu_seconds: float  # of the command and all nodes
     memory_mib: float  # of the command, at its peak
+    nodes_cpu_seconds: float
 
 
 def write(cluster: Cluster, keys: Iterable[int], documents: list[bytes], shift: int = 0) -> None:
@@ -64,7 +65,8 @@ def cost_of(cluster: Cluster, *words: str | pathlib.Path) -> Cost:
         raise SystemExit(report)
     own = os.times()
     own_seconds = own.children_user + own.children_system - own_before.children_user - own_before.children_system
-    return Cost(report, time.monotonic() - began, cluster.cpu_seconds() - nodes_before + own_seconds, peak_kib / 1024)
+    nodes_seconds = cluster.cpu_seconds() - nodes_before
+    return Cost(report, time.monotonic() - began, nodes_seconds + own_seconds, peak_kib / 1024, nodes_seconds)
 
 
 def p99_beside(cluster: Cluster, *words: str | pathlib.Path) -> float:

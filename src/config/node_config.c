@@ -129,8 +129,8 @@ const struct rf_setting rf_node_settings[] = {
      "size of the write-ahead log (WAL; Cassandra's commit log). It shrinks further when the disk fills up"},
     {"storage.change_log", RF_SET_SIZE, AT(storage.change_log_bytes), 0, 1024 * GIB, "0", NULL,
      START,
-     "additional write-ahead log retained for the change feed (CDC): `ringfort changes` and the clients' "
-     "`changes()`; 0: the node serves no change feed"},
+     "additional write-ahead log retained for the change feed (CDC) and for point-in-time recovery; "
+     "0: the node supports neither"},
     {"storage.partitions", RF_SET_INT, AT(storage.partitions), 1, 256, "16", NULL, START,
      "number of storage partitions on a node, a power of two; fixed when the cluster is created. Unless "
      "set, a new node uses its cluster's value, and a new cluster gets at least two for each request "

@@ -21,6 +21,10 @@ static const struct rf_setting settings[] = {
     {"id", RF_SET_NAME, AT(restoring.id), 1, 16, NULL, NULL, START, "names this restore"},
     {"tables", RF_SET_TEXT, AT(restoring.tables), 0, 16, "", NULL, START,
      "names the tables that open together"},
+    {"until", RF_SET_INT, AT(restoring.until_ms), 0, INT64_MAX, "0", NULL, START,
+     "time of a point-in-time recovery"},
+    {"batch", RF_SET_TEXT, AT(restoring.batch), 0, 16, "", NULL, START,
+     "last batch of the log archive that is replayed"},
     {"units", RF_SET_INT, AT(restoring.units), 1, INT64_C(1) << 40, NULL, NULL, START,
      "units of the table in the backup"},
     {"done", RF_SET_SUBTREE, AT(done), 0, 0, NULL, NULL, START, "restored units of each slice"},
@@ -68,9 +72,13 @@ void rf_restoring_take(const struct rf_tree *tree, const struct rf_document *doc
 
 void rf_restoring_write(const struct rf_restoring *restoring, struct rf_buf *text)
 {
-    rf_buf_printf(text,
-                  "restoring: {backup: \"%s\", source: \"%s\", id: \"%s\", units: %lld, done: [",
-                  restoring->backup, restoring->source, restoring->id, (long long)restoring->units);
+    rf_buf_printf(text, "restoring: {backup: \"%s\", source: \"%s\", id: \"%s\", ",
+                  restoring->backup, restoring->source, restoring->id);
+    if (restoring->until_ms != 0) {
+        rf_buf_printf(text, "until: %lld, batch: \"%s\", ", (long long)restoring->until_ms,
+                      restoring->batch);
+    }
+    rf_buf_printf(text, "units: %lld, done: [", (long long)restoring->units);
     for (uint32_t i = 0; i < restoring->n_slices; i++) {
         rf_buf_append_str(text, i == 0 ? "" : ", ");
         rf_buf_append_u64(text, restoring->done[i]);
@@ -93,7 +101,7 @@ uint64_t rf_restoring_done(const struct rf_restoring *restoring)
 static bool goes_forward(const struct rf_restoring *before, const struct rf_restoring *after)
 {
     bool forward = strcmp(before->id, after->id) == 0 && before->units == after->units &&
-                   before->n_slices == after->n_slices;
+                   before->until_ms == after->until_ms && before->n_slices == after->n_slices;
     for (uint32_t i = 0; i < before->n_slices && forward; i++) {
         forward = after->done[i] >= before->done[i];
     }

@@ -15,6 +15,9 @@ struct rf_restoring {
     char id[17];
     /* A hash of the incarnations (which tell a recreated table from a dropped one) of all tables of the restore, once they exist. */
     char tables[17];
+    /* For a point-in-time recovery: its time in milliseconds, and the id of the last batch of the log archive that it replays. Otherwise 0 and empty. */
+    int64_t until_ms;
+    char    batch[17];
     /* The total number of units to restore. A unit is a token range of a slice, which is the table's data in one storage partition. */
     int64_t  units;
     uint32_t n_slices;

@@ -9,6 +9,7 @@ static const struct {
     {RF_FEATURE_RESTORED_FROM, "`restored_from`"},
     {RF_FEATURE_TOKEN_ROTATION, "token rotation"},
     {RF_FEATURE_INDEXES, "`indexes`"},
+    {RF_FEATURE_RESTORE_UNTIL, "point-in-time recovery"},
 };
 
 #define N_FEATURES (sizeof(features) / sizeof(features[0]))

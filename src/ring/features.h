@@ -15,13 +15,16 @@
 #define RF_FEATURE_TOKEN_ROTATION 32768u
 /* Definitions of tables may have `indexes`, and nodes answer RF_MSG_QUERY. */
 #define RF_FEATURE_INDEXES 65536u
+/* The `restoring` setting of a table may have `until`, and the table then takes tombstones and expired rows from the restore. */
+#define RF_FEATURE_RESTORE_UNTIL 131072u
 
 /* Encodes a release as one number, which is greater for later releases. */
 #define RF_RELEASE(major, minor, patch) ((uint32_t)((major) << 16 | (minor) << 8 | (patch)))
 
 /* All features of this release. */
 #define RF_FEATURES                                                                                \
-    (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM | RF_FEATURE_TOKEN_ROTATION | RF_FEATURE_INDEXES)
+    (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM | RF_FEATURE_TOKEN_ROTATION |                     \
+     RF_FEATURE_INDEXES | RF_FEATURE_RESTORE_UNTIL)
 
 /* The advice that is included whenever a peer is rejected for lacking the base features. */
 #define RF_UPGRADE_PATHS                                                                           \

@@ -5,7 +5,8 @@
 /* The features of release 0.5.0. A peer may connect only if it supports all features in the cluster map, so a converted cluster has no member of an
  * earlier release. */
 #define CONVERTED_FEATURES                                                                         \
-    (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM | RF_FEATURE_TOKEN_ROTATION | RF_FEATURE_INDEXES)
+    (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM | RF_FEATURE_TOKEN_ROTATION |                     \
+     RF_FEATURE_INDEXES | RF_FEATURE_RESTORE_UNTIL)
 #define OLDEST_VOTERS 7u
 
 /* Marks all but the seven oldest owners as non-voting (`silent`). In a map without features those seven vote, and they may already have accepted its

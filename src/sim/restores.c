@@ -1,6 +1,7 @@
 /* `--restore`: the run starts with the restore of a backup. The table is `restoring`, and receives rows with old versions while the
  * scenario's faults occur. When all rows are acknowledged, a change of the cluster map opens the table, and the usual clients start. Their
- * checks treat the restored rows as writes that were acknowledged before the run. */
+ * checks treat the restored rows as writes that were acknowledged before the run. As in a point-in-time recovery, some keys get a value and its later
+ * delete or expiry, in any order. No client may ever see those values. */
 #include "format/set.h"
 #include "plugins/call/conflict.h"
 #include "ring/map_unfilled.h"
@@ -8,6 +9,7 @@
 
 #define OLD_S (40u * 86400) /* the age of old rows: more than any tombstone_grace */
 #define SIBLINGS_MAX 3u
+#define HISTORY_WRITER 0x7700u
 #define PAUSE_US 300000u /* the longest pause between two rows */
 /* All faults are healed at this interval, because a restore needs all live nodes. */
 #define MEND_US 8000000u
@@ -60,7 +62,46 @@ static struct rf_row make_set(struct rf_sim *sim, struct rf_slice key, struct rf
     return set;
 }
 
-/* Builds a backup with four fifths of the keys, and returns a bitmask of those keys. */
+static void keep_row(const struct rf_row *row, struct rf_row *ret_kept)
+{
+    rf_assert(rf_ok(rf_row_copy(row, ret_kept)));
+    rf_blob_drop(row->blob);
+}
+
+/* Makes an old value, and the tombstone, marker or expired row that hides it. No client has written the value, so a read that returns it is a violation. */
+static void make_history(struct rf_sim *sim, struct rf_slice key, struct rf_row ret_rows[2])
+{
+    uint64_t      at_ms = RF_SIM_EPOCH_MS - OLD_S * UINT64_C(1000), dice = rf_sim_random(sim, 4);
+    struct rf_row value = {
+        .version = {rf_hlc_make(at_ms, 0), HISTORY_WRITER}, .key = key, .value = rf_slice_str("1")};
+    struct rf_row dead = {.version = {rf_hlc_make(at_ms + 1000, 0), HISTORY_WRITER},
+                          .expiry_ms = dice < 2 ? at_ms + 2000 : 0,
+                          .flags = dice == 0   ? 0
+                                   : dice == 1 ? RF_ROW_MARKER
+                                               : RF_ROW_TOMBSTONE,
+                          .key = key,
+                          .value = dice == 0 ? value.value : rf_slice(NULL, 0)};
+    if (sim->options.siblings) {
+        struct rf_buf       context = {0};
+        struct rf_set_write put = {.dot = value.version, .value = value.value};
+        rf_assert(rf_conflict_update(sim->conflict, &(struct rf_row){.key = key}, &put, true, at_ms,
+                                     &value) == RF_STORE_UPDATED);
+        rf_set_context(&value, &context);
+        struct rf_set_write removal = {
+            .dot = dead.version, .is_delete = true, .context = rf_buf_slice(&context)};
+        rf_assert(rf_ok(rf_set_write(&value, &removal, &dead)));
+        rf_buf_fini(&context);
+    }
+    keep_row(&value, &ret_rows[0]);
+    keep_row(&dead, &ret_rows[1]);
+}
+
+bool rf_sim_is_history(struct rf_version version)
+{
+    return version.writer == HISTORY_WRITER && rf_hlc_ms(version.hlc) < RF_SIM_EPOCH_MS;
+}
+
+/* Builds a backup with four fifths of the keys, and a history for each of the others. Returns a bitmask of all keys. */
 static uint64_t make_backup(struct rf_sim *sim)
 {
     struct rf_buf value = {0};
@@ -68,17 +109,18 @@ static uint64_t make_backup(struct rf_sim *sim)
     for (uint32_t k = 0; k < sim->n_keys; k++) {
         char            space[16];
         struct rf_slice key = rf_sim_key(sim, k, space);
+        keys |= (uint64_t)1 << k;
         if (k % 5 == 4) {
+            make_history(sim, key, sim->restore.history[k]);
+            sim->restore.missing_values |= (uint64_t)1 << k;
             continue;
         }
         struct rf_row row =
             sim->options.siblings ? make_set(sim, key, &value) : past_write(sim, key, 0, &value);
-        rf_assert(rf_ok(rf_row_copy(&row, &sim->restore.rows[k])));
-        rf_blob_drop(row.blob);
+        keep_row(&row, &sim->restore.rows[k]);
         for (uint32_t scope = 0; scope < RF_SIM_REGIONS; scope++) {
             sim->floors[scope][k].version = sim->restore.rows[k].version;
         }
-        keys |= (uint64_t)1 << k;
     }
     rf_buf_fini(&value);
     return keys;
@@ -175,14 +217,19 @@ void rf_sim_check_filled(struct rf_sim *sim)
 
 /* ---- The restore ---------------------------------------------------------------------------- */
 
+/* Sends the key's row, or one of the two of its history. The client's number tells which. */
 static void send_row(struct rf_sim *sim, uint32_t node, uint32_t key)
 {
-    struct rf_event event = {.kind = RF_EV_CLIENT,
-                             .as.client = {.kind = RF_CLIENT_RESTORE,
-                                           .client = RF_SIM_RESTORER + key,
-                                           .table = RF_SIM_TABLE,
-                                           .row = sim->restore.rows[key]}};
-    if (sim->nodes[node].up && rf_row_exists(&event.as.client.row)) {
+    const struct rf_sim_restore *restore = &sim->restore;
+    bool                         has_history = rf_row_exists(&restore->history[key][0]);
+    bool                         is_value = has_history && rf_sim_random(sim, 2) == 0;
+    struct rf_event              event = {
+        .kind = RF_EV_CLIENT,
+        .as.client = {.kind = RF_CLIENT_RESTORE,
+                      .client = RF_SIM_RESTORER + key + (is_value ? RF_SIM_KEYS_MAX : 0),
+                      .table = RF_SIM_TABLE,
+                      .row = has_history ? restore->history[key][!is_value] : restore->rows[key]}};
+    if (sim->nodes[node].up) {
         rf_blob_take(event.as.client.row.blob);
         rf_sim_push(sim, &sim->nodes[node], (uint32_t)rf_sim_random(sim, sim->options.n_shards),
                     &event);
@@ -191,10 +238,11 @@ static void send_row(struct rf_sim *sim, uint32_t node, uint32_t key)
 
 void rf_sim_restored(struct rf_sim *sim, const struct rf_reply *reply)
 {
-    uint64_t key = reply->client - RF_SIM_RESTORER;
+    uint64_t number = reply->client - RF_SIM_RESTORER, key = number % RF_SIM_KEYS_MAX;
     rf_assert(key < sim->n_keys);
     if (reply->rc == RF_OK) {
-        sim->restore.missing &= ~((uint64_t)1 << key);
+        *(number == key ? &sim->restore.missing : &sim->restore.missing_values) &=
+            ~((uint64_t)1 << key);
     } else if (reply->rc == RF_ITEM_NOT_FOUND) {
         rf_sim_check_denial(sim, (uint32_t)key);
     }
@@ -211,7 +259,7 @@ void rf_sim_maybe_restore_late(struct rf_sim *sim, uint32_t node)
  * is missing, it opens the table. */
 static void go_on(struct rf_sim *sim)
 {
-    uint64_t missing = sim->restore.missing;
+    uint64_t missing = sim->restore.missing | sim->restore.missing_values;
     uint32_t key = (uint32_t)rf_sim_random(sim, sim->n_keys);
     uint64_t dice = rf_sim_random(sim, 20);
     while (missing != 0 && dice > 3 && (missing >> key & 1) == 0) {
@@ -263,7 +311,7 @@ void rf_sim_play_restore(struct rf_sim *sim)
         }
         if (sim->now_us >= start_us + LONGEST_US) {
             rf_sim_violation(sim, "a restore never ends, though nobody is missing: keys %llx",
-                             (unsigned long long)restore->missing);
+                             (unsigned long long)(restore->missing | restore->missing_values));
         }
     }
     rf_sim_until(sim, sim->now_us + (rf_sim_is_calm(sim) ? SPREAD_US : 0));
@@ -282,5 +330,7 @@ void rf_sim_restore_fini(struct rf_sim *sim)
 {
     for (uint32_t k = 0; k < RF_SIM_KEYS_MAX; k++) {
         rf_blob_drop(sim->restore.rows[k].blob);
+        rf_blob_drop(sim->restore.history[k][0].blob);
+        rf_blob_drop(sim->restore.history[k][1].blob);
     }
 }

@@ -411,7 +411,7 @@ void rf_sim_check_entries(struct rf_sim *sim, const struct rf_row *row, uint32_t
         struct rf_set_seen seen = rf_set_seen_at(&set, i);
         struct rf_row      bare = {
             .version = {seen.seen, seen.store}, .flags = RF_ROW_TOMBSTONE, .key = row->key};
-        if (rf_sim_is_issued(sim, &bare.version, key)) {
+        if (rf_sim_is_issued(sim, &bare.version, key) || rf_sim_is_history(bare.version)) {
             continue;
         }
         if (!was_cut_off(sim, key)) {

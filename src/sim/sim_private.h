@@ -123,8 +123,9 @@ struct rf_sim_view {
 #define RF_SIM_KEYS_MAX 64u
 #define RF_SIM_LISTER UINT64_MAX /* the handle of its requests */
 #define RF_SIM_BACKUP (RF_SIM_LISTER - 1)
-#define RF_SIM_RESTORER (RF_SIM_BACKUP - RF_SIM_KEYS_MAX)    /* plus the number of the key */
-#define RF_SIM_FOLDER (RF_SIM_RESTORER - RF_SIM_KEYS_MAX)    /* likewise */
+/* Plus the number of the key, and RF_SIM_KEYS_MAX more for the value of its history. */
+#define RF_SIM_RESTORER (RF_SIM_BACKUP - 2 * RF_SIM_KEYS_MAX)
+#define RF_SIM_FOLDER (RF_SIM_RESTORER - RF_SIM_KEYS_MAX)    /* plus the number of the key */
 #define RF_SIM_QUERIER (RF_SIM_FOLDER - RF_SIM_KEYS_MAX - 1) /* queries.c */
 
 /* A key of the neighbouring tables; neighbours.c. */
@@ -188,6 +189,9 @@ struct rf_sim_restore {
     uint64_t      missing; /* a bit for each row that was not acknowledged yet */
     uint64_t      took_us;
     struct rf_row rows[RF_SIM_KEYS_MAX]; /* no version: the backup lacks the key */
+    /* For the keys without a row: a value, and the dead row that hides it. `missing` is about the latter. */
+    struct rf_row history[RF_SIM_KEYS_MAX][2];
+    uint64_t      missing_values;
 };
 
 /* regions.c and region_loss.c */
@@ -518,7 +522,9 @@ void rf_sim_keep_absent(struct rf_sim *sim);
 void rf_sim_check_denial(struct rf_sim *sim, uint32_t key);
 /* After healing, no owner stays unfilled. */
 void rf_sim_check_filled(struct rf_sim *sim);
-/* The reply to a row of it. */
+/* True for the versions of restored rows that no client has written, and none may see alive. */
+bool rf_sim_is_history(struct rf_version version);
+/* The reply to a row of the restore. */
 void rf_sim_restored(struct rf_sim *sim, const struct rf_reply *reply);
 /* Now and then sends a row again after the table was opened. */
 void rf_sim_maybe_restore_late(struct rf_sim *sim, uint32_t node);

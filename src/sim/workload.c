@@ -273,7 +273,7 @@ void rf_sim_saw_row(struct rf_sim *sim, const struct rf_row *row)
     bool                marker = (row->flags & RF_ROW_MARKER) != 0;
     uint64_t            content = marker ? 0 : rf_hash64(row->value, row->flags);
     bool                value = (row->flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) == 0;
-    if (value) {
+    if (value && !rf_sim_is_history(row->version)) {
         check_one_version(sim, row, key);
         const struct rf_sim_op *op = writer_of(sim, row->value, key);
         if (op == NULL) {

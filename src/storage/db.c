@@ -109,11 +109,13 @@ static struct rf_result find_identity(struct rf_db *db, struct log_dir *log, str
     }
     if (!log->has_readme) {
         db->home.identity.doubt = true;
-        rf_change_log_forget_runs(config->fs, config->dir);
         rf_log(
             RF_LOG_ERROR, "wal_missing",
             "path=\"%s\" text=\"the write-ahead log is missing; this replica is unavailable for its keys until they are repaired\"",
             log->path);
+    }
+    if (db->home.identity.doubt) { /* the rows that it lacks are missing from its change log too */
+        rf_change_log_forget_runs(config->fs, config->dir);
     }
     return rf_result(RF_OK);
 }

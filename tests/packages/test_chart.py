@@ -155,6 +155,17 @@ def test_chart_backups():
         assert said in render(*VALUES, *BACKUP, "--set", wrong, code=1)
 
 
+def test_chart_archives_the_log():
+    words = "--set", "backup.s3.url=s3://backups/prod,backup.s3.secret=aws,backup.log.enabled=true,backup.log.keep=3d,backup.log.options={--exclude,cache}"
+    run("helm", "lint", "--strict", "--kube-version", "1.35.0", CHART, *VALUES, *BACKUP, *words)
+    job, backup = objects(*BACKUP, *words)["CronJob", "ringfort-backup-log"]["spec"], backup_pod(*words)["spec"]
+    pod = job["jobTemplate"]["spec"]["template"]["spec"]
+    assert (job["schedule"], job["concurrencyPolicy"]) == ("*/5 * * * *", "Forbid") and "initContainers" not in pod and pod["volumes"] == backup["volumes"]
+    assert pod["containers"] == [{**backup["initContainers"][1], "name": "log", "command": "ringfort backup log --to s3://backups/prod --exclude cache".split()}]
+    assert backup["containers"][0]["command"][-2:] == ["--keep-log", "3d"]
+    assert "needs backup.enabled" in render(*VALUES, "--set", "backup.log.enabled=true", code=1)
+
+
 def project(folder, files, mode, group):
     """Lays files out as the kubelet does for a Secret or a ConfigMap: behind links, and owned by root."""
     for name, text in files.items():

@@ -117,12 +117,17 @@ def test_backup_timer(machines):
     n1.run(f"cd /root\n{set_up}")
     assert "ringfort-backup.service" in n1.run("systemctl list-timers")
     assert "ringfort_backup_items" in n1.run("cat /var/lib/ringfort-backup/ringfort-backup.prom", "alice")
+    assert n1.run("systemctl is-enabled ringfort-backup-log.timer", code=1) == "disabled\n"
+    n1.run(*(text for text in blocks("docs/recovery.md", "sh") if "systemctl enable" in text))
+    assert "ringfort-backup-log.service" in n1.run("systemctl list-timers")
+    assert "recoverable_until" in n1.run("cat /var/lib/ringfort-backup/ringfort-backup-log.prom", "alice")
     n1.run("""sed -i 's/^KEEP=.*/KEEP=0s/; s/^#CREATE_OPTIONS/CREATE_OPTIONS/' /etc/default/ringfort-backup
         systemctl start ringfort-backup; ringfort backup verify --from /var/backups/ringfort""")
     assert n1.run("ringfort backup ls --from /var/backups/ringfort -o json").count('"ended"') == 1
     for path in ("/etc/ringfort-backup", "/var/backups/ringfort"):
         assert "Permission denied" in n1.run(f"runuser -u ringfort ls {path}", code=2)
-    assert float(re.search(r"Overall exposure level for \S+: (\S+)", n1.run("systemd-analyze security ringfort-backup"))[1]) <= 2
+    for unit in ("ringfort-backup", "ringfort-backup-log"):
+        assert float(re.search(r"Overall exposure level for \S+: (\S+)", n1.run(f"systemd-analyze security {unit}"))[1]) <= 2
 
 
 def test_audit_log(machines):

@@ -96,6 +96,15 @@ backup:
   keySecret: ""
   # Further options of `ringfort backup create`, such as [--bandwidth, 20MiB/s].
   options: []
+  # A second CronJob that archives the change logs, for point-in-time recovery (docs/recovery.md). Its pod may run at the same time as
+  # that of the backup, so a `claim` must be ReadWriteMany.
+  log:
+    enabled: false
+    schedule: "*/5 * * * *"
+    # The period for which point-in-time recovery stays possible, such as 3d. Default: back to the oldest backup.
+    keep: ""
+    # Further options of `ringfort backup log`, such as [--exclude, cache].
+    options: []
   resources:
     requests: {cpu: 500m, memory: 256Mi}
     limits: {memory: 512Mi}

@@ -255,7 +255,7 @@ json_t *rf_checkpoint_begin(struct rf_worker *worker, json_t *inventory)
     struct rf_documents manifests = {0}, checkpoints = {0};
     json_t             *checkpoint = make(worker, inventory);
     bool                good =
-        (checkpoint != NULL || RF_FAIL_NO_MEMORY(&worker->error)) &&
+        (rf_copy_start(checkpoint, inventory) || RF_FAIL_NO_MEMORY(&worker->error)) &&
         rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, &worker->error) &&
         rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, &worker->error) &&
         begin(worker, &checkpoint, &manifests, &checkpoints);
@@ -287,6 +287,9 @@ static void take_over(json_t *checkpoint, json_t *other)
     }
     if (rf_member_u64(other, "started_ms") < rf_member_u64(checkpoint, "started_ms")) {
         json_object_set(checkpoint, "started_ms", json_object_get(other, "started_ms"));
+        json_object_del(checkpoint,
+                        "margin_ms"); /* the other share may be from an earlier release */
+        (void)rf_copy_start(checkpoint, other);
     }
     if (rf_document_sequence(other) < rf_document_sequence(checkpoint)) {
         json_object_set(checkpoint, "sequence", json_object_get(other, "sequence"));

@@ -11,7 +11,7 @@ struct choice {
     struct rf_repository           *repository;
     const struct rf_backup_options *options;
     const json_t                   *manifests;
-    uint64_t                        now_ms;
+    uint64_t                        now_ms, until_ms;
     struct rf_err                  *error;
 };
 
@@ -41,7 +41,8 @@ static size_t find_cluster(const json_t *manifests, size_t from, const json_t *c
 static enum rf_rc match(const struct choice *choice, const json_t *manifest, uint64_t *ret_items)
 {
     const struct rf_backup_options *options = choice->options;
-    if (options->at_ms != RF_NOT_GIVEN && !rf_manifest_ended_by(manifest, options->at_ms)) {
+    if ((options->at_ms != RF_NOT_GIVEN && !rf_manifest_ended_by(manifest, options->at_ms)) ||
+        (choice->until_ms != 0 && rf_member_u64(manifest, "ended_ms") > choice->until_ms)) {
         return RF_NOT_FOUND;
     }
     if (options->table == NULL) {
@@ -182,6 +183,8 @@ static json_t *choose(const struct choice *choice, const json_t *inventory)
     }
     if (choice->options->at_ms != RF_NOT_GIVEN) {
         rf_spelling_write_instant(choice->options->at_ms, at);
+    } else if (choice->until_ms != 0) {
+        rf_until_write(choice->until_ms, at);
     }
     if (found.manifest == NULL) {
         rf_err_set(choice->error, RF_NOT_FOUND,
@@ -195,7 +198,7 @@ static json_t *choose(const struct choice *choice, const json_t *inventory)
 }
 
 json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_backup_options *options,
-                         const json_t *inventory, struct rf_err *error)
+                         const json_t *inventory, uint64_t until_ms, struct rf_err *error)
 {
     struct rf_documents manifests;
     json_t             *chosen = NULL;
@@ -211,8 +214,9 @@ json_t *rf_backup_choose(struct rf_repository *repository, const struct rf_backu
                    "%s. It may be the backup that is meant; --name selects another one",
                    json_string_value(json_array_get(manifests.damaged, 0)));
     } else {
-        struct choice choice = {repository, options, manifests.list,
-                                own_ms > cluster_ms ? own_ms : cluster_ms, error};
+        struct choice choice = {repository,     options,
+                                manifests.list, own_ms > cluster_ms ? own_ms : cluster_ms,
+                                until_ms,       error};
         chosen = choose(&choice, inventory);
     }
     rf_documents_fini(&manifests);

@@ -10,12 +10,15 @@
 static struct rf_backup_options options = {
     .at_ms = RF_NOT_GIVEN,
     .keep_ms = RF_NOT_GIVEN,
+    .keep_log_ms = RF_NOT_GIVEN,
     .bandwidth = 50 << 20,
     .share = 1,
     .shares = 1,
     .jobs = 4,
     .retry_s = 600,
 };
+
+static const char *until_text;
 
 static bool take_at(const char *value)
 {
@@ -25,6 +28,11 @@ static bool take_at(const char *value)
 static bool take_keep(const char *value)
 {
     return rf_spelling_duration(rf_slice_str(value), &options.keep_ms) == RF_SPELLING_OK;
+}
+
+static bool take_keep_log(const char *value)
+{
+    return rf_spelling_duration(rf_slice_str(value), &options.keep_log_ms) == RF_SPELLING_OK;
 }
 
 static bool take_bandwidth(const char *value)
@@ -83,6 +91,15 @@ static const struct rf_cli_option option_table[] = {
     {"name", "NAME", "the backup with this name", .text = &options.name, .id = "name/backup"},
     {"at", "TIME", "the last backup that had ended by this time, as 2027-01-05T09:00:00Z",
      .take = take_at, .hint = "it takes a time with its zone, as 2027-01-05T09:00:00Z"},
+    {"until", "TIME",
+     "point-in-time recovery: replay the archived log up to 2027-01-05T14:30:00Z, '10m ago' or latest",
+     .text = &until_text},
+    {"degraded", NULL,
+     "with --until: restore although the log is incomplete; writes may be missing, and deleted items may return",
+     .flag = &options.degraded, .id = "degraded/restore"},
+    {"metrics-file", "FILE",
+     "write the latest recoverable time to this file in the Prometheus text format",
+     .text = &options.metrics_file, .id = "metrics-file/log"},
     {"full", NULL, "take a full backup instead of an incremental one: store all items again",
      .flag = &options.full},
     {"degraded", NULL,
@@ -118,6 +135,9 @@ static const struct rf_cli_option option_table[] = {
      .take = take_keep, .hint = "it takes a time with a unit, as 14d or 36h"},
     {"keep-last", "N", "keep the last N backups of each cluster, and of each of its tables",
      .count = &options.keep_last, .max = 1000000},
+    {"keep-log", "TIME",
+     "keep point-in-time recovery possible only for this period; default back to the oldest backup",
+     .take = take_keep_log, .hint = "it takes a time with a unit, as 3d or 36h"},
     {"dry-run", NULL, "only print what would be deleted", .flag = &options.dry_run},
     {0},
 };
@@ -144,6 +164,19 @@ RF_COMMAND(
         "take an incremental backup of all tables, roles and tokens; stores only what has changed",
     .example = "backup create --to s3://backups/prod");
 
+static int run_backup_log(struct rf_cli *cli)
+{
+    return rf_pool_command(cli, &options, RF_OPEN_OR_CREATE, rf_backup_log);
+}
+
+RF_COMMAND(
+    backup_log, .name = "backup log", .asks = RF_ANY_NODE, .run = run_backup_log,
+    .options = option_table,
+    .takes = "to endpoint encryption-key exclude metrics-file/log bandwidth jobs retry-for",
+    .help =
+        "archive the nodes' change logs, for point-in-time recovery with `backup restore --until`",
+    .example = "backup log --to s3://backups/prod");
+
 static int run_backup_ls(struct rf_cli *cli)
 {
     return rf_pool_command(cli, &options, RF_OPEN_TO_LIST, rf_backup_list);
@@ -151,7 +184,7 @@ static int run_backup_ls(struct rf_cli *cli)
 
 RF_COMMAND(backup_ls, .name = "backup ls", .run = run_backup_ls, .options = option_table,
            .takes = "from endpoint encryption-key output",
-           .help = "list the backups of a repository",
+           .help = "list the backups of a repository, and their recoverable intervals",
            .example = "backup ls --from s3://backups/prod");
 
 static int run_backup_verify(struct rf_cli *cli)
@@ -159,15 +192,37 @@ static int run_backup_verify(struct rf_cli *cli)
     return rf_pool_command(cli, &options, RF_OPEN_TO_READ, rf_backup_verify);
 }
 
-RF_COMMAND(backup_verify, .name = "backup verify", .run = run_backup_verify,
-           .options = option_table,
-           .takes = "from endpoint encryption-key name/backup at jobs output",
-           .help = "verify every byte of all backups, or of one; needs no cluster",
-           .example = "backup verify --from s3://backups/prod");
+RF_COMMAND(
+    backup_verify, .name = "backup verify", .run = run_backup_verify, .options = option_table,
+    .takes = "from endpoint encryption-key name/backup at jobs output",
+    .help =
+        "verify every byte of all backups and the log archive, or of one backup; needs no cluster",
+    .example = "backup verify --from s3://backups/prod");
+
+static bool take_until(void)
+{
+    const char *problem = until_text == NULL ? NULL : rf_until_parse(until_text, &options.until);
+    if (problem != NULL) {
+        rf_notice("--until '%s' is not understood: %s", until_text, problem);
+    } else if (until_text != NULL && options.at_ms != RF_NOT_GIVEN) {
+        rf_notice(
+            "--at restores a backup as it is, and --until replays the log over one: give one of them");
+    } else if (until_text != NULL && options.shares != 1) {
+        rf_notice("--until does not work with --share: run it on one machine, with more --jobs");
+    } else if (until_text == NULL && options.degraded) {
+        rf_notice("--degraded is for --until; select a degraded backup with --name");
+    } else {
+        return true;
+    }
+    return false;
+}
 
 static int run_backup_restore(struct rf_cli *cli)
 {
     const char *as = options.as;
+    if (!take_until()) {
+        return RF_EXIT_USAGE;
+    }
     if (as != NULL && options.table == NULL) {
         rf_notice("--as renames one table: say which with --table");
         return RF_EXIT_USAGE;
@@ -184,12 +239,14 @@ static int run_backup_restore(struct rf_cli *cli)
     return rf_pool_command(cli, &options, RF_OPEN_TO_READ, rf_backup_restore);
 }
 
-RF_COMMAND(backup_restore, .name = "backup restore", .asks = RF_ANY_NODE, .run = run_backup_restore,
-           .options = option_table,
-           .takes = "from endpoint encryption-key name/backup at table as replace yes copies "
-                    "definition share bandwidth jobs retry-for",
-           .help = "restore the newest backup, or one table from it",
-           .example = "backup restore --from s3://backups/prod --table carts --as carts_old");
+RF_COMMAND(
+    backup_restore, .name = "backup restore", .asks = RF_ANY_NODE, .run = run_backup_restore,
+    .options = option_table,
+    .takes =
+        "from endpoint encryption-key name/backup at until degraded/restore table as replace yes copies "
+        "definition share bandwidth jobs retry-for",
+    .help = "restore all tables or one, from a backup or to a point in time",
+    .example = "backup restore --from s3://backups/prod --table carts --as carts_old");
 
 static int run_backup_prune(struct rf_cli *cli)
 {
@@ -200,7 +257,8 @@ static int run_backup_prune(struct rf_cli *cli)
     return rf_pool_command(cli, &options, RF_OPEN_TO_READ, rf_backup_prune);
 }
 
-RF_COMMAND(backup_prune, .name = "backup prune", .run = run_backup_prune, .options = option_table,
-           .takes = "from endpoint encryption-key keep keep-last dry-run jobs output",
-           .help = "delete old backups, and the objects that only they use (retention)",
-           .example = "backup prune --from s3://backups/prod --keep 14d");
+RF_COMMAND(
+    backup_prune, .name = "backup prune", .run = run_backup_prune, .options = option_table,
+    .takes = "from endpoint encryption-key keep keep-last keep-log dry-run jobs output",
+    .help = "delete old backups, and the objects and archived log that only they use (retention)",
+    .example = "backup prune --from s3://backups/prod --keep 14d");

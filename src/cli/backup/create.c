@@ -1,15 +1,12 @@
 /* The command backup create. */
-#include <errno.h>
-#include <stdlib.h>
-
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cli/backup/ask.h"
 #include "cli/backup/checkpoint.h"
 #include "cli/backup/index.h"
+#include "cli/backup/metrics_file.h"
 #include "cli/backup/operations.h"
 #include "cli/backup/selection.h"
-#include "io/durable.h"
 #include "ring/member.h"
 
 #define PASSES_MAX 3 /* limit of extra passes for tables created during the backup */
@@ -241,10 +238,12 @@ static json_t *describe_table(const struct creation *creation, size_t t, struct 
         all->stored += totals->stored;
         all->n_degraded += state.is_degraded;
     }
-    return json_pack("{sssssssIsIsoso*}", "name", rf_cli_text(table, "name"), "id",
+    return json_pack("{sssssssIsIsosO*sO*so*}", "name", rf_cli_text(table, "name"), "id",
                      rf_cli_text(table, "id"), "definition", rf_cli_text(table, "definition"),
                      "items", (json_int_t)(all->items - before.items), "bytes",
-                     (json_int_t)(all->bytes - before.bytes), "slices", slices, "degraded",
+                     (json_int_t)(all->bytes - before.bytes), "slices", slices, "write_quorum",
+                     json_object_get(table, "write_quorum"), "local",
+                     json_object_get(table, "local"), "degraded",
                      all->n_degraded != before.n_degraded ? json_true() : NULL);
 }
 
@@ -261,15 +260,11 @@ static bool store_catalog(struct rf_worker *worker, const struct creation *creat
         made = json_array_append_new(json_object_get(catalog, "tables"),
                                      describe_table(creation, t, ret_all)) == 0;
     }
-    char *text = made ? json_dumps(catalog, JSON_COMPACT) : NULL;
-    bool  good =
-        text == NULL ? RF_FAIL_NO_MEMORY(&worker->error)
-        : !rf_json_fits(rf_slice_str(text))
-            ? RF_FAIL(&worker->error, RF_TOO_LARGE,
-                      "the catalog " RF_JSON_TOO_LARGE
-                      ": back up fewer tables at a time, with --table")
-            : rf_object_put(&worker->repository, rf_slice_str(text), ret_ref, &worker->error);
-    free(text);
+    bool good = (made || RF_FAIL_NO_MEMORY(&worker->error)) &&
+                rf_object_put_json(&worker->repository, RF_DATA, catalog,
+                                   "the catalog " RF_JSON_TOO_LARGE
+                                   ": back up fewer tables at a time, with --table",
+                                   ret_ref, &worker->error);
     json_decref(catalog);
     return good;
 }
@@ -290,7 +285,9 @@ static bool add_scope(struct rf_worker *worker, const struct creation *creation,
                               options->tables.n != 0, "degraded", is_degraded ? json_true() : NULL,
                               "unreadable_tables",
                               n_unreadable == 0 ? NULL : json_integer((json_int_t)n_unreadable));
-    return json_object_update_new(manifest, scope) == 0 || RF_FAIL_NO_MEMORY(&worker->error);
+    return (json_object_update_new(manifest, scope) == 0 &&
+            rf_copy_start(manifest, creation->checkpoint)) ||
+           RF_FAIL_NO_MEMORY(&worker->error);
 }
 
 /* Writes the catalog and the manifest, which finishes the backup. Returns the manifest, or NULL on failure. */
@@ -332,42 +329,28 @@ static json_t *write_manifest(struct rf_worker *worker, struct creation *creatio
 
 /* ---- The command ---------------------------------------------------------------------------- */
 
-static void put_gauge(struct rf_buf *text, json_t *manifest, const char *name, const char *help,
-                      uint64_t value)
-{
-    rf_buf_printf(
-        text,
-        "# HELP ringfort_backup_%s %s\n# TYPE ringfort_backup_%s gauge\nringfort_backup_%s{cluster=\"%.63s\"} %llu\n",
-        name, help, name, name, rf_cli_text(manifest, "cluster"), (unsigned long long)value);
-}
-
-/* Writes --metrics-file for the textfile collector of the Prometheus node exporter, which runs as another user. */
 static bool write_metrics(struct rf_worker *worker, json_t *manifest, const char *path)
 {
-    struct rf_buf text = {0};
-    uint64_t      started_ms = rf_member_u64(manifest, "started_ms");
-    uint64_t      ended_ms = rf_member_u64(manifest, "ended_ms");
-    put_gauge(&text, manifest, "last_success_timestamp_seconds", "When the last backup ended.",
-              ended_ms / 1000);
-    put_gauge(&text, manifest, "duration_seconds", "Duration of the last backup.",
-              ended_ms > started_ms ? (ended_ms - started_ms) / 1000 : 0);
-    put_gauge(&text, manifest, "items", "Items in the last backup.",
-              rf_member_u64(manifest, "items"));
-    put_gauge(&text, manifest, "stored_bytes", "Size of the objects that the last backup needs.",
-              rf_member_u64(manifest, "stored_bytes"));
-    put_gauge(&text, manifest, "uploaded_bytes", "Size of the objects that the last backup added.",
-              rf_member_u64(manifest, "uploaded_bytes"));
-    put_gauge(&text, manifest, "degraded", "1 if some keys were read from too few replicas.",
-              rf_is_degraded(manifest));
-    put_gauge(&text, manifest, "unreadable_tables",
-              "Tables that the last backup lacks, because their plugins were missing or disabled.",
-              rf_count_unreadable(manifest));
-    struct rf_durable_options options = {.mode = 0644, .is_lenient = true};
-    int error = text.failed ? ENOMEM : rf_durable_replace(path, rf_buf_slice(&text), options);
-    rf_buf_fini(&text);
-    return error == 0 || RF_FAIL(&worker->error, RF_IO_ERROR,
-                                 "the backup %s is finished, but %s cannot be written: %s",
-                                 rf_cli_text(manifest, "name"), path, strerror(error));
+    uint64_t              started_ms = rf_member_u64(manifest, "started_ms");
+    uint64_t              ended_ms = rf_member_u64(manifest, "ended_ms");
+    const struct rf_gauge gauges[] = {
+        {"last_success_timestamp_seconds", "When the last backup ended.", ended_ms / 1000},
+        {"duration_seconds", "Duration of the last backup.",
+         ended_ms > started_ms ? (ended_ms - started_ms) / 1000 : 0},
+        {"items", "Items in the last backup.", rf_member_u64(manifest, "items")},
+        {"stored_bytes", "Size of the objects that the last backup needs.",
+         rf_member_u64(manifest, "stored_bytes")},
+        {"uploaded_bytes", "Size of the objects that the last backup added.",
+         rf_member_u64(manifest, "uploaded_bytes")},
+        {"degraded", "1 if some keys were read from too few replicas.", rf_is_degraded(manifest)},
+        {"unreadable_tables",
+         "Tables that the last backup lacks, because their plugins were missing or disabled.",
+         rf_count_unreadable(manifest)},
+    };
+    return rf_metrics_file_write(path, rf_cli_text(manifest, "cluster"), gauges,
+                                 sizeof(gauges) / sizeof(gauges[0]), &worker->error) ||
+           RF_FAIL(&worker->error, RF_IO_ERROR, "the backup %s is finished, but %s",
+                   rf_cli_text(manifest, "name"), worker->error.text);
 }
 
 /* Prints the result of the command.

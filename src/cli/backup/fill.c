@@ -90,25 +90,42 @@ static void save_progress(struct rf_worker *worker, struct filling *filling)
     atomic_flag_clear(&filling->saving);
 }
 
+/* Returns the number of objects from the log archive that count as the first units of a slice. They are dealt to the slices in turn, so that their
+ * progress is saved like that of the backup's rows, and a table cannot open without them. */
+static uint32_t count_replayed(const struct rf_target *target, size_t slice)
+{
+    size_t n = target->replay == NULL ? 0 : rf_refs_count(&target->replay->objects);
+    return (uint32_t)((n + target->restoring.n_slices - 1 - slice) / target->restoring.n_slices);
+}
+
 static bool fill_units(struct batch *batch, const struct rf_index *index, size_t slice)
 {
     struct rf_worker *worker = batch->worker;
-    uint32_t         *done = &batch->target->restoring.done[slice];
+    struct rf_target *target = batch->target;
+    uint32_t         *done = &target->restoring.done[slice];
+    uint32_t          n_replayed = count_replayed(target, slice);
     pthread_mutex_lock(&worker->pool->lock);
     uint32_t first = *done;
     pthread_mutex_unlock(&worker->pool->lock);
-    for (uint32_t u = 0; u < index->n; u++) {
+    for (uint32_t u = 0; u < n_replayed + index->n; u++) {
+        const struct rf_unit *unit = u < n_replayed ? NULL : &index->units[u - n_replayed];
         if (u < first) {
-            atomic_fetch_add(&worker->pool->done, index->units[u].tally.bytes);
+            atomic_fetch_add(&worker->pool->done,
+                             unit != NULL
+                                 ? unit->tally.bytes
+                                 : target->replay->bytes / rf_refs_count(&target->replay->objects));
             continue;
         }
-        if (!rf_unit_read(&worker->repository, &index->units[u], add_row, batch, &worker->error) ||
+        if (!(unit != NULL ? rf_unit_read(&worker->repository, unit, add_row, batch, &worker->error)
+                           : rf_log_replay_read(worker, target->replay,
+                                                (size_t)u * target->restoring.n_slices + slice,
+                                                add_row, batch)) ||
             !send_batch(batch)) {
             return false;
         }
         pthread_mutex_lock(&worker->pool->lock);
         *done = *done > u ? *done : u + 1;
-        batch->target->unsaved = true;
+        target->unsaved = true;
         pthread_mutex_unlock(&worker->pool->lock);
         save_progress(worker, batch->filling);
     }
@@ -143,6 +160,7 @@ bool rf_fill(struct rf_worker *worker, struct rf_target *targets, size_t n, uint
     for (size_t t = 0; t < n; t++) {
         atomic_fetch_add(&pool->total, rf_member_u64(targets[t].table, "bytes") /
                                            (uint64_t)pool->options->shares);
+        atomic_fetch_add(&pool->total, targets[t].replay == NULL ? 0 : targets[t].replay->bytes);
     }
     bool good = rf_pool_run(worker, "restoring", n * filling.n_slices, fill_slice, &filling);
     *ret_expired = atomic_load(&filling.expired);

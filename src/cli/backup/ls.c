@@ -1,5 +1,6 @@
 /* The command backup ls. */
 #include "cli/backup/pool.h"
+#include "cli/backup/log/intervals.h"
 #include "cli/backup/manifest.h"
 #include "cli/backup/operations.h"
 #include "cli/term/output.h"
@@ -7,8 +8,9 @@
 #define ROW "%-23s %-12s %-21s %10s %10s %10s  %s\n"
 #define TABLES_SHOWN 5u
 
-/* Returns the summary of a backup, with the names of the tables in its catalog. */
-static json_t *describe(struct rf_worker *worker, json_t *manifest, json_t *problems)
+/* Returns the summary of a backup, with the names of the tables in its catalog, and its recoverable intervals if the log is archived. */
+static json_t *describe(struct rf_worker *worker, struct rf_archive *archive, json_t *manifest,
+                        json_t *problems)
 {
     json_t *summary = rf_manifest_summary(manifest);
     if (worker->repository.locked) {
@@ -25,6 +27,11 @@ static json_t *describe(struct rf_worker *worker, json_t *manifest, json_t *prob
     }
     json_object_set_new(summary, "table_names", names);
     rf_summary_add_warnings(summary, catalog);
+    if (catalog != NULL && archive->n != 0 &&
+        json_object_set_new(summary, "recoverable",
+                            rf_intervals_of_backup(worker, archive, manifest, catalog)) != 0) {
+        json_array_append_new(problems, json_string_nocheck(worker->error.text));
+    }
     json_decref(catalog);
     return summary;
 }
@@ -49,6 +56,7 @@ static void print_backup(json_t *backup)
            rf_output_size(size, rf_member_u64(backup, "bytes")),
            rf_output_size(uploaded, rf_member_u64(backup, "uploaded_bytes")), tables);
     rf_summary_print_warnings(backup);
+    rf_intervals_print(json_object_get(backup, "recoverable"));
 }
 
 static void print(json_t *backups, json_t *unfinished)
@@ -78,14 +86,14 @@ static bool is_superseded(const json_t *checkpoint, const json_t *manifests)
     return found;
 }
 
-static bool show(struct rf_worker *worker, const struct rf_documents *manifests,
-                 const json_t *checkpoints)
+static bool show(struct rf_worker *worker, struct rf_archive *archive,
+                 const struct rf_documents *manifests, const json_t *checkpoints)
 {
     json_t *backups = json_array(), *unfinished = json_array();
     json_t *problems = manifests->damaged;
     for (size_t i = 0; i < json_array_size(manifests->list); i++) {
-        json_array_append_new(backups,
-                              describe(worker, json_array_get(manifests->list, i), problems));
+        json_array_append_new(
+            backups, describe(worker, archive, json_array_get(manifests->list, i), problems));
     }
     for (size_t i = 0; i < json_array_size(checkpoints); i++) {
         const char *name = rf_cli_text(json_array_get(checkpoints, i), "name");
@@ -100,6 +108,9 @@ static bool show(struct rf_worker *worker, const struct rf_documents *manifests,
     } else {
         print(backups, unfinished);
     }
+    if (worker->repository.locked && archive->n != 0) {
+        rf_notice("the recoverable intervals are shown only with --encryption-key");
+    }
     json_decref(backups);
     json_decref(unfinished);
     for (size_t i = 0; i < json_array_size(problems); i++) {
@@ -112,10 +123,13 @@ static bool show(struct rf_worker *worker, const struct rf_documents *manifests,
 bool rf_backup_list(struct rf_worker *worker)
 {
     struct rf_documents manifests = {0}, checkpoints = {0};
+    struct rf_archive   archive = {0};
     bool                good =
         rf_documents_load(&worker->repository, RF_CHECKPOINTS, &checkpoints, &worker->error) &&
         rf_documents_load(&worker->repository, RF_MANIFESTS, &manifests, &worker->error) &&
-        show(worker, &manifests, checkpoints.list);
+        rf_archive_list(&worker->repository, &archive, &worker->error) &&
+        show(worker, &archive, &manifests, checkpoints.list);
+    rf_archive_fini(&archive);
     rf_documents_fini(&manifests);
     rf_documents_fini(&checkpoints);
     return good;

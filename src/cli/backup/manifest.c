@@ -5,6 +5,7 @@
 #include "config/spelling.h"
 
 #define SUFFIX ".json"
+#define NO_CATALOG "is not a valid catalog"
 #define CLOCKS_MS 60000u /* tolerated clock skew between two clusters */
 
 json_t *rf_find_named(const json_t *list, const char *name)
@@ -33,6 +34,14 @@ uint64_t rf_document_sequence(const json_t *document)
 {
     uint64_t sequence = rf_member_u64(document, "sequence");
     return sequence != 0 ? sequence : rf_member_u64(document, "started_ms");
+}
+
+bool rf_copy_start(json_t *to, const json_t *from)
+{
+    return json_object_update_new(to, json_pack("{sO*sO*sO*}", "margin_ms",
+                                                json_object_get(from, "margin_ms"), "max_ahead_ms",
+                                                json_object_get(from, "max_ahead_ms"), "n_departed",
+                                                json_object_get(from, "n_departed"))) == 0;
 }
 
 uint64_t rf_count_unreadable(const json_t *part)
@@ -178,21 +187,14 @@ json_t *rf_catalog_load(struct rf_repository *repository, const json_t *manifest
                         struct rf_err *error)
 {
     struct rf_ref ref;
-    struct rf_buf text = {0};
-    json_t       *catalog = NULL;
     /* An invalid reference names no object, so loading it fails. */
     (void)rf_ref_of_json(json_object_get(manifest, "catalog"), &ref);
-    if (rf_object_get(repository, &ref, RF_JSON_BYTES_MAX, &text, error) &&
-        (rf_json_fits(rf_buf_slice(&text)) ||
-         rf_object_fault(repository, &ref, RF_JSON_TOO_LARGE, error))) {
-        catalog = json_loadb((const char *)text.data, text.size, 0, NULL);
-        if (!is_catalog(catalog, rf_member_u64(manifest, "partitions"))) {
-            json_decref(catalog);
-            catalog = NULL;
-            (void)rf_object_fault(repository, &ref, "is not a valid catalog", error);
-        }
+    json_t *catalog = rf_object_get_json(repository, RF_DATA, &ref, NO_CATALOG, error);
+    if (catalog != NULL && !is_catalog(catalog, rf_member_u64(manifest, "partitions"))) {
+        json_decref(catalog);
+        catalog = NULL;
+        (void)rf_object_fault(repository, &ref, NO_CATALOG, error);
     }
-    rf_buf_fini(&text);
     return catalog;
 }
 

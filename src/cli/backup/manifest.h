@@ -9,6 +9,8 @@
 #define RF_CHECKPOINTS "unfinished/"
 /* One document for each unfinished restore, which protects its backup from pruning. */
 #define RF_HOLDS "restores/"
+/* An unfinished backup, restore or batch of the log that has made no progress for this long is considered abandoned. */
+#define RF_ABANDONED_MS (7 * 24 * 3600 * UINT64_C(1000))
 
 /* The documents loaded from one of the directories above. */
 struct rf_documents {
@@ -29,6 +31,9 @@ json_t *rf_find_named(const json_t *list, const char *name);
 void rf_document_name(const char *folder, json_t *document, char ret_name[RF_OBJECT_NAME]);
 /* Returns a number that orders backups by their start, even if clocks were wrong. */
 uint64_t rf_document_sequence(const json_t *document);
+/* Copies what a point-in-time recovery must know about the start of a backup: from an inventory to a checkpoint, and on to the manifest. Returns false if
+ * memory runs out. */
+bool rf_copy_start(json_t *to, const json_t *from);
 /* True if some keys were read from too few replicas.
  * @param part a manifest, its summary, a table of a catalog, or a slice of a checkpoint */
 bool rf_is_degraded(const json_t *part);

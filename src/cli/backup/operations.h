@@ -5,6 +5,7 @@
 #include "cli/backup/pool.h"
 
 bool rf_backup_create(struct rf_worker *worker);
+bool rf_backup_log(struct rf_worker *worker);
 bool rf_backup_list(struct rf_worker *worker);
 bool rf_backup_verify(struct rf_worker *worker);
 bool rf_backup_restore(struct rf_worker *worker);

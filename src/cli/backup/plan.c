@@ -5,6 +5,7 @@
 #include "cli/backup/ask.h"
 #include "cli/backup/choice.h"
 #include "cli/backup/index.h"
+#include "cli/backup/log/recovery.h"
 #include "cli/backup/verify.h"
 #include "config/spelling.h"
 #include "config/tree_text.h"
@@ -16,14 +17,14 @@ static const char *name_in_cluster(const struct rf_backup_options *options, cons
     return options->as != NULL ? options->as : table;
 }
 
-/* Finds the name of the backup that an interrupted restore was using, so that the command resumes with that backup even if a newer
- * one has appeared since. Leaves `ret_name` empty if there is no such restore. */
+/* Finds the progress of an interrupted restore, so that the command resumes with its backup even if a newer one has appeared since. Leaves the result
+ * empty if there is no such restore. */
 static void find_interrupted(const struct rf_backup_options *options, const json_t *inventory,
-                             char ret_name[64])
+                             struct rf_restoring *ret_restoring)
 {
     json_t       *tables = json_object_get(inventory, "tables");
     struct rf_err ignored;
-    for (size_t t = 0; t < json_array_size(tables) && ret_name[0] == 0; t++) {
+    for (size_t t = 0; t < json_array_size(tables) && !rf_is_restoring(ret_restoring); t++) {
         json_t              *table = json_array_get(tables, t);
         struct rf_definition definition = {0};
         bool                 meant =
@@ -32,37 +33,68 @@ static void find_interrupted(const struct rf_backup_options *options, const json
         if (meant && json_is_true(json_object_get(table, "restoring")) &&
             rf_definition_parse(rf_cli_text(table, "definition"), &definition, &ignored) &&
             rf_restoring_is_of_all(&definition.config.restoring) == (options->table == NULL)) {
-            memcpy(ret_name, definition.config.restoring.backup, 64);
+            *ret_restoring = definition.config.restoring;
         }
         rf_definition_fini(&definition);
     }
 }
 
+json_t *rf_restore_tables(const struct rf_backup_options *options, const json_t *catalog)
+{
+    json_t *tables = json_object_get(catalog, "tables");
+    return options->table == NULL ? json_incref(tables)
+                                  : json_pack("[O*]", rf_find_named(tables, options->table));
+}
+
+bool rf_restore_plan_use(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *manifest)
+{
+    const struct rf_backup_options *options = worker->pool->options;
+    json_decref(plan->manifest);
+    json_decref(plan->catalog);
+    json_decref(plan->tables);
+    plan->manifest = manifest;
+    plan->catalog =
+        manifest == NULL ? NULL : rf_catalog_load(&worker->repository, manifest, &worker->error);
+    plan->tables = rf_restore_tables(options, plan->catalog);
+    return plan->catalog != NULL &&
+           (plan->whole || json_array_size(plan->tables) != 0 ||
+            RF_FAIL(&worker->error, RF_NOT_FOUND, "the backup %s has no table '%s'",
+                    rf_cli_text(manifest, "name"), options->table));
+}
+
+static json_t *choose_manifest(struct rf_worker *worker, const struct rf_restore_plan *plan,
+                               const struct rf_restoring *interrupted)
+{
+    const struct rf_backup_options *options = worker->pool->options;
+    json_t                         *manifest =
+        options->name == NULL && options->at_ms == RF_NOT_GIVEN && rf_is_restoring(interrupted)
+            ? rf_manifest_named(&worker->repository, interrupted->backup, &worker->error)
+            : NULL;
+    if (manifest == NULL || rf_is_degraded(manifest)) {
+        json_decref(manifest);
+        manifest =
+            rf_backup_choose(&worker->repository, options, plan->inventory, 0, &worker->error);
+    }
+    return manifest;
+}
+
 static bool choose_backup(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    char                            interrupted[64] = "";
-    if (options->name == NULL && options->at_ms == RF_NOT_GIVEN) {
-        find_interrupted(options, plan->inventory, interrupted);
+    struct rf_restoring             interrupted = {0};
+    find_interrupted(options, plan->inventory, &interrupted);
+    if (!(options->until.kind == RF_UNTIL_NONE
+              ? rf_restore_plan_use(worker, plan, choose_manifest(worker, plan, &interrupted))
+              : rf_recovery_choose(worker, plan, &interrupted))) {
+        return false;
     }
-    if (interrupted[0] != 0) {
-        plan->manifest = rf_manifest_named(&worker->repository, interrupted, &worker->error);
-    }
-    if (plan->manifest == NULL || rf_is_degraded(plan->manifest)) {
-        json_decref(plan->manifest);
-        plan->manifest =
-            rf_backup_choose(&worker->repository, options, plan->inventory, &worker->error);
-    }
-    plan->catalog = plan->manifest == NULL
-                        ? NULL
-                        : rf_catalog_load(&worker->repository, plan->manifest, &worker->error);
     json_t *left_out = plan->whole ? json_object_get(plan->catalog, "left_out") : NULL;
     for (size_t t = 0; t < json_array_size(left_out); t++) {
         const char *name = rf_cli_text(json_array_get(left_out, t), "name");
         rf_notice("the table %s was left out of this backup; --table %s looks for it in the others",
                   name, name);
     }
-    return plan->catalog != NULL;
+    return true;
 }
 
 /* Counts the nodes that own data in a region.
@@ -117,19 +149,27 @@ static bool check_cluster(struct rf_worker *worker, const struct rf_restore_plan
 
 /* ---- The tables ----------------------------------------------------------------------------- */
 
-/* Initialises the target's restore progress. Its `source` distinguishes this restore from those of other backups, tables and repositories. */
+/* Initialises the target's restore progress. Its `source` distinguishes this restore from those of other backups, times, tables and repositories. */
 static bool begin_restoring(struct rf_worker *worker, const struct rf_restore_plan *plan,
                             struct rf_target *target)
 {
     struct rf_restoring *restoring = &target->restoring;
     json_t              *slices = json_object_get(target->table, "slices");
-    uint64_t             id = 0;
+    uint64_t             id = 0, seed = 0;
+    if (target->replay != NULL) {
+        restoring->until_ms = (int64_t)plan->recovery.until_ms;
+        snprintf(restoring->batch, sizeof(restoring->batch), "%016llx",
+                 (unsigned long long)plan->recovery.last->id);
+        restoring->units = (int64_t)rf_refs_count(&target->replay->objects);
+        seed = rf_hash64(rf_buf_slice(&target->replay->objects.bytes),
+                         2 * plan->recovery.until_ms + plan->recovery.is_degraded);
+    }
     snprintf(restoring->backup, sizeof(restoring->backup), "%s",
              rf_cli_text(plan->manifest, "name"));
     snprintf(
         restoring->source, sizeof(restoring->source), "%s.%.63s.%016llx",
         plan->whole ? "all" : "one", rf_cli_text(target->table, "name"),
-        (unsigned long long)rf_hash64(rf_slice_str(rf_cli_text(plan->manifest, "catalog")), 0));
+        (unsigned long long)rf_hash64(rf_slice_str(rf_cli_text(plan->manifest, "catalog")), seed));
     restoring->n_slices = (uint32_t)json_array_size(slices);
     for (size_t s = 0; s < restoring->n_slices; s++) {
         restoring->units += (int64_t)rf_member_u64(json_array_get(slices, s), "units");
@@ -201,6 +241,18 @@ static bool find_origins(struct rf_worker *worker, const struct rf_restore_plan 
                 RF_ADDRESSES_MAX));
 }
 
+/* The nodes would reject such a row in the middle of the restore. */
+static bool check_lives(struct rf_worker *worker, const struct rf_restore_plan *plan,
+                        const struct rf_target *target)
+{
+    uint64_t max_ttl_ms = (uint64_t)target->definition.config.max_ttl_ms;
+    return target->replay == NULL || max_ttl_ms == 0 ||
+           target->replay->life_ms <= max_ttl_ms + rf_member_u64(plan->inventory, "max_ahead_ms") ||
+           RF_FAIL(
+               &worker->error, RF_CONFLICT,
+               "its max_ttl was raised after the backup, and some items live longer: give the later definition with --definition FILE");
+}
+
 static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *table,
                        json_t *given)
 {
@@ -208,10 +260,13 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
     struct rf_target               *target = &plan->targets[plan->n_targets++];
     int64_t                         n_owners = count_owners(plan, NULL);
     target->table = table;
+    target->replay =
+        plan->recovery.replays == NULL ? NULL : &plan->recovery.replays[plan->n_targets - 1];
     snprintf(target->name, sizeof(target->name), "%s",
              name_in_cluster(options, rf_cli_text(table, "name")));
     if (!begin_restoring(worker, plan, target) ||
-        !take_definition(worker, target, given, !plan->whole) || !rf_target_look(worker, target) ||
+        !take_definition(worker, target, given, !plan->whole) ||
+        !check_lives(worker, plan, target) || !rf_target_look(worker, target) ||
         !find_origins(worker, plan, target)) {
         return rf_fail_for_table(worker, target->name);
     }
@@ -236,22 +291,16 @@ static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, j
 static bool add_targets(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    json_t                         *tables = json_object_get(plan->catalog, "tables");
+    const json_t                   *tables = plan->tables;
     json_t *given = options->definition == NULL
                         ? json_object()
                         : rf_definitions_load(options->definition, &worker->error);
     plan->targets = RF_NEW_ARRAY(struct rf_target, json_array_size(tables) + 1);
     bool good = given != NULL && (plan->targets != NULL || RF_FAIL_NO_MEMORY(&worker->error));
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
-        json_t *table = json_array_get(tables, t);
-        if (plan->whole || strcmp(rf_cli_text(table, "name"), options->table) == 0) {
-            good = add_target(worker, plan, table, given);
-        }
+        good = add_target(worker, plan, json_array_get(tables, t), given);
     }
-    if (good && !plan->whole && plan->n_targets == 0) {
-        good = RF_FAIL(&worker->error, RF_NOT_FOUND, "the backup %s has no table '%s'",
-                       rf_cli_text(plan->manifest, "name"), options->table);
-    } else if (good && json_object_size(given) != 0) {
+    if (good && json_object_size(given) != 0) {
         good = RF_FAIL(&worker->error, RF_CONFLICT,
                        "%s defines a table '%s', which is not being restored", options->definition,
                        json_object_iter_key(json_object_iter(given)));
@@ -306,6 +355,13 @@ static bool check_name(struct rf_worker *worker, const struct rf_restore_plan *p
     if (empty || worker->pool->options->replace) {
         return true;
     }
+    if (target->state == RF_TARGET_STRANGER && target->present.until_ms != 0) {
+        char until[32];
+        return RF_FAIL(
+            &worker->error, RF_CONFLICT,
+            "the table %s is being filled by another restore: finish that with --until %s, or give --replace to drop it",
+            target->name, rf_until_write((uint64_t)target->present.until_ms, until));
+    }
     return target->state == RF_TARGET_STRANGER
                ? RF_FAIL(
                      &worker->error, RF_CONFLICT,
@@ -341,21 +397,16 @@ static bool check_slice(struct rf_worker *worker, void *user, size_t i)
 static bool check_objects(struct rf_worker *worker, const struct rf_restore_plan *plan,
                           bool every_byte)
 {
-    json_t         *tables = json_array();
-    struct presence presence = {.tables = tables};
-    bool            good = true;
-    for (size_t t = 0; good && t < plan->n_targets; t++) {
-        good = json_array_append(tables, plan->targets[t].table) == 0 ||
-               RF_FAIL_NO_MEMORY(&worker->error);
-    }
-    size_t n = plan->n_targets * rf_member_u64(plan->manifest, "partitions");
-    good = good &&
-           (every_byte ? rf_verify_tables(worker, tables)
-                       : rf_objects_list(&worker->repository, &presence.objects, &worker->error) &&
-                             rf_pool_run(worker, "checking", n, check_slice, &presence));
+    struct presence presence = {.tables = plan->tables};
+    size_t          n = plan->n_targets * rf_member_u64(plan->manifest, "partitions");
+    bool            good =
+        (every_byte ? rf_verify_tables(worker, plan->tables)
+                    : rf_objects_list(&worker->repository, &presence.objects, &worker->error) &&
+                          rf_pool_run(worker, "checking", n, check_slice, &presence));
     rf_id_set_fini(&presence.objects);
-    json_decref(tables);
-    return good;
+    return good &&
+           (plan->recovery.replays == NULL ||
+            rf_log_replay_check(worker, plan->recovery.replays, plan->n_targets, every_byte));
 }
 
 static void tell_of_changes(const struct rf_backup_options *options, const struct rf_target *target)
@@ -379,6 +430,7 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
 {
     const struct rf_backup_options *options = worker->pool->options;
     bool                            loses = false;
+    char                            until[32];
     for (size_t t = 0; t < plan->n_targets; t++) {
         struct rf_target *target = &plan->targets[t];
         if (!(rf_target_check(worker, target,
@@ -388,17 +440,23 @@ static bool check_targets(struct rf_worker *worker, const struct rf_restore_plan
             return false;
         }
     }
-    if (loses && !rf_cli_confirm(worker->pool->cli,
-                                 "Drop %s%s and replace the data with that of the backup %s",
-                                 plan->whole ? "the tables of the same names" : "the table ",
-                                 plan->whole ? "" : plan->targets[0].name,
-                                 rf_cli_text(plan->manifest, "name"))) {
+    if (loses && !rf_cli_confirm(
+                     worker->pool->cli, "Drop %s%s and replace the data with that of %s%s",
+                     plan->whole ? "the tables of the same names" : "the table ",
+                     plan->whole ? "" : plan->targets[0].name,
+                     plan->recovery.until_ms != 0 ? "" : "the backup ",
+                     plan->recovery.until_ms != 0 ? rf_until_write(plan->recovery.until_ms, until)
+                                                  : rf_cli_text(plan->manifest, "name"))) {
         return RF_FAIL(&worker->error, RF_CONFLICT, "the restore was not confirmed");
     }
     for (size_t t = 0; t < plan->n_targets; t++) {
         tell_of_changes(options, &plan->targets[t]);
     }
-    return check_objects(worker, plan, loses);
+    bool good = check_objects(worker, plan, loses);
+    for (size_t t = 0; good && plan->recovery.replays != NULL && t < plan->n_targets; t++) {
+        good = rf_log_replay_prepare(worker, plan->targets[t].replay, plan->targets[t].table);
+    }
+    return good;
 }
 
 bool rf_restore_plan(struct rf_worker *worker, struct rf_restore_plan *ret_plan)
@@ -418,7 +476,13 @@ void rf_restore_plan_fini(struct rf_restore_plan *plan)
     for (size_t t = 0; t < plan->n_targets; t++) {
         rf_definition_fini(&plan->targets[t].definition);
     }
+    for (size_t t = 0; plan->recovery.replays != NULL && t < json_array_size(plan->tables); t++) {
+        rf_log_replay_fini(&plan->recovery.replays[t]);
+    }
+    rf_mem_free(plan->recovery.replays);
+    rf_archive_fini(&plan->recovery.archive);
     rf_mem_free(plan->targets);
+    json_decref(plan->tables);
     json_decref(plan->inventory);
     json_decref(plan->manifest);
     json_decref(plan->catalog);

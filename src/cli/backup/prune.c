@@ -5,24 +5,26 @@
 #include "base/hex.h"
 #include "cli/backup/pool.h"
 #include "cli/backup/index.h"
+#include "cli/backup/log/upkeep.h"
 #include "cli/backup/manifest.h"
 #include "cli/backup/operations.h"
 #include "cli/backup/retention.h"
 #include "io/clock.h"
 
-/* An unfinished backup or restore that has made no progress for this long is considered abandoned. */
-#define ABANDONED_MS (7 * 24 * 3600 * UINT64_C(1000))
 #define OWNER_FOLDER (sizeof(RF_DATA) + 2 * RF_OWNER) /* length of "data/OWNER/" */
 
 struct pruning {
-    struct rf_worker *worker;
-    struct rf_id_set  present;        /* the objects that existed when the prune started */
-    struct rf_id_set  unfinished;     /* unfinished backups, which may still write objects */
-    struct rf_id_set  needed;         /* the objects that must be kept */
-    struct rf_refs    indexes;        /* the needed objects that are indexes */
-    json_t           *kept, *removed; /* names of backups */
-    json_t           *reasons;        /* why each kept backup stays (retention.h) */
-    json_t           *doomed;         /* names of the documents to delete */
+    struct rf_worker    *worker;
+    struct rf_id_set     present;        /* the objects that existed when the prune started */
+    struct rf_id_set     unfinished;     /* unfinished backups, which may still write objects */
+    struct rf_id_set     needed;         /* the objects that must be kept */
+    struct rf_refs       indexes;        /* the needed objects that are indexes */
+    json_t              *kept, *removed; /* names of backups */
+    json_t              *reasons;        /* why each kept backup stays (retention.h) */
+    json_t              *doomed;         /* names of the documents to delete */
+    json_t              *staying;        /* the manifests and checkpoints that are kept */
+    json_t              *held; /* has a member for each backup that a restore is reading */
+    struct rf_log_pruned log;
     /* Names of the objects to delete, RF_OBJECT_NAME bytes each. */
     struct rf_buf garbage;
     uint64_t      n_objects, bytes;
@@ -127,6 +129,12 @@ static bool doom(struct pruning *pruning, const char *document)
            RF_FAIL_NO_MEMORY(&pruning->worker->error);
 }
 
+static bool note_staying(struct pruning *pruning, json_t *document)
+{
+    return json_array_append(pruning->staying, document) == 0 ||
+           RF_FAIL_NO_MEMORY(&pruning->worker->error);
+}
+
 static bool note_holds(struct pruning *pruning, const json_t *holds)
 {
     char name[RF_OBJECT_NAME];
@@ -134,9 +142,10 @@ static bool note_holds(struct pruning *pruning, const json_t *holds)
     for (size_t i = 0; good && i < json_array_size(holds); i++) {
         json_t *hold = json_array_get(holds, i);
         rf_document_name(RF_HOLDS, hold, name);
-        good = rf_member_u64(hold, "saved_ms") + ABANDONED_MS <= rf_clock_now().wall_ms
+        good = rf_member_u64(hold, "saved_ms") + RF_ABANDONED_MS <= rf_clock_now().wall_ms
                    ? doom(pruning, name)
-                   : rf_retention_hold(pruning->reasons, rf_cli_text(hold, "name")) ||
+                   : (rf_retention_hold(pruning->reasons, rf_cli_text(hold, "name")) &&
+                      rf_retention_hold(pruning->held, rf_cli_text(hold, "name"))) ||
                          RF_FAIL_NO_MEMORY(&pruning->worker->error);
     }
     return good;
@@ -158,14 +167,16 @@ static bool mark(struct pruning *pruning, const json_t *manifests, const json_t 
         json_array_append(stays ? pruning->kept : pruning->removed,
                           json_object_get(manifest, "name"));
         rf_document_name(RF_MANIFESTS, manifest, name);
-        good = stays ? keep_finished(pruning, manifest) : doom(pruning, name);
+        good = stays ? note_staying(pruning, manifest) && keep_finished(pruning, manifest)
+                     : doom(pruning, name);
     }
     for (size_t i = 0; good && i < json_array_size(checkpoints); i++) {
         json_t *checkpoint = json_array_get(checkpoints, i);
-        bool    stays = rf_member_u64(checkpoint, "saved_ms") + ABANDONED_MS > now_ms &&
+        bool    stays = rf_member_u64(checkpoint, "saved_ms") + RF_ABANDONED_MS > now_ms &&
                         rf_find_named(manifests, rf_cli_text(checkpoint, "name")) == NULL;
         rf_document_name(RF_CHECKPOINTS, checkpoint, name);
-        good = stays ? keep_unfinished(pruning, checkpoint) : doom(pruning, name);
+        good = stays ? note_staying(pruning, checkpoint) && keep_unfinished(pruning, checkpoint)
+                     : doom(pruning, name);
     }
     return good && rf_pool_run(pruning->worker, "reading indexes", rf_refs_count(&pruning->indexes),
                                mark_index, pruning);
@@ -263,25 +274,32 @@ static bool sweep(struct pruning *pruning)
         }
     }
     return bucket->ops->list(bucket, RF_DATA, 1, sweep_object, pruning, &worker->error) &&
-           delete_garbage(pruning);
+           delete_garbage(pruning) &&
+           rf_log_prune(worker, pruning->staying, pruning->held, &pruning->log);
 }
 
 static void report(const struct pruning *pruning)
 {
     const struct rf_backup_options *options = pruning->worker->pool->options;
     char                            size[32];
+    uint64_t                        bytes = pruning->bytes + pruning->log.bytes;
     if (pruning->worker->pool->cli->json) {
-        (void)rf_cli_print_json(json_pack("{sOsOsIsIsb}", "removed", pruning->removed, "kept",
-                                          pruning->kept, "objects", (json_int_t)pruning->n_objects,
-                                          "freed_bytes", (json_int_t)pruning->bytes, "dry_run",
-                                          options->dry_run));
+        (void)rf_cli_print_json(
+            json_pack("{sOsOsIsIsIsb}", "removed", pruning->removed, "kept", pruning->kept,
+                      "log_batches", (json_int_t)pruning->log.n_batches, "objects",
+                      (json_int_t)(pruning->n_objects + pruning->log.n_objects), "freed_bytes",
+                      (json_int_t)bytes, "dry_run", options->dry_run));
         return;
     }
     for (size_t i = 0; i < json_array_size(pruning->removed); i++) {
         printf("backup %s %s\n", json_string_value(json_array_get(pruning->removed, i)),
                options->dry_run ? "would be deleted" : "is deleted");
     }
-    printf("%s %s; %zu backup%s\n", rf_output_size(size, pruning->bytes),
+    if (pruning->log.n_batches != 0) {
+        printf("batches of the log archive %s: %llu\n", options->dry_run ? "to delete" : "deleted",
+               (unsigned long long)pruning->log.n_batches);
+    }
+    printf("%s %s; %zu backup%s\n", rf_output_size(size, bytes),
            options->dry_run ? "would be freed" : "freed", json_array_size(pruning->kept),
            json_array_size(pruning->kept) == 1 ? " stays" : "s stay");
 }
@@ -292,6 +310,8 @@ bool rf_backup_prune(struct rf_worker *worker)
                               .kept = json_array(),
                               .removed = json_array(),
                               .doomed = json_array(),
+                              .staying = json_array(),
+                              .held = json_object(),
                               .reasons = json_object()};
     bool           good = mark_all(&pruning) && sweep(&pruning);
     if (good) {
@@ -305,6 +325,8 @@ bool rf_backup_prune(struct rf_worker *worker)
     json_decref(pruning.kept);
     json_decref(pruning.removed);
     json_decref(pruning.doomed);
+    json_decref(pruning.staying);
+    json_decref(pruning.held);
     json_decref(pruning.reasons);
     return good;
 }

@@ -33,17 +33,23 @@ uint32_t rf_ref_size(const struct rf_ref *ref)
     return (uint32_t)rf_load_le(ref->size, 4);
 }
 
-void rf_ref_name(const struct rf_ref *ref, char ret_name[RF_OBJECT_NAME])
+static void name_in(const char *folder, const struct rf_ref *ref, char ret_name[RF_OBJECT_NAME])
 {
     char owner[2 * RF_OWNER + 1], hash[2 * RF_SHA256 + 1];
     rf_hex_write(ref->owner, RF_OWNER, owner);
     rf_hex_write(ref->hash, RF_SHA256, hash);
-    snprintf(ret_name, RF_OBJECT_NAME, RF_DATA "%s/%s", owner, hash);
+    snprintf(ret_name, RF_OBJECT_NAME, "%s%s/%s", folder, owner, hash);
+}
+
+void rf_ref_name(const struct rf_ref *ref, char ret_name[RF_OBJECT_NAME])
+{
+    name_in(RF_DATA, ref, ret_name);
 }
 
 uint64_t rf_object_id(const char *name, uint64_t size)
 {
-    return rf_hash64(rf_slice_str(name), size);
+    size_t length = strlen(name), own = NAME_SIZE - strlen(RF_DATA);
+    return rf_hash64(rf_slice_str(name + (length > own ? length - own : 0)), size);
 }
 
 uint64_t rf_ref_id(const struct rf_ref *ref)
@@ -108,8 +114,8 @@ static bool pack(struct rf_repository *repository, struct rf_slice bytes)
     return !is_encrypted(repository) || rf_encrypt(&repository->key, stored);
 }
 
-bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, struct rf_ref *ret_ref,
-                   struct rf_err *error)
+bool rf_object_put_in(struct rf_repository *repository, const char *folder, struct rf_slice bytes,
+                      struct rf_ref *ret_ref, struct rf_err *error)
 {
     char name[RF_OBJECT_NAME];
     if (bytes.size > RF_OBJECT_MAX / 2) {
@@ -123,17 +129,17 @@ bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, stru
     memcpy(ret_ref->owner, repository->owner, RF_OWNER);
     rf_sha256(stored, ret_ref->hash);
     rf_store_le(ret_ref->size, stored.size, 4);
-    rf_ref_name(ret_ref, name);
+    name_in(folder, ret_ref, name);
     bool put = repository->bucket->ops->put(repository->bucket, name, stored, error);
     repository->written += put ? stored.size : 0;
     return put;
 }
 
-bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref *ref,
-                     const char *fault, struct rf_err *error)
+bool rf_object_fault_in(const struct rf_repository *repository, const char *folder,
+                        const struct rf_ref *ref, const char *fault, struct rf_err *error)
 {
     char name[RF_OBJECT_NAME];
-    rf_ref_name(ref, name);
+    name_in(folder, ref, name);
     return RF_FAIL(error, RF_CORRUPT, "the object %s/%s %s", repository->bucket->place, name,
                    fault);
 }
@@ -171,11 +177,12 @@ static const char *unpack(struct rf_repository *repository, const struct rf_ref 
     return NULL;
 }
 
-bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
-                   struct rf_buf *ret_bytes, struct rf_err *error)
+bool rf_object_get_in(struct rf_repository *repository, const char *folder,
+                      const struct rf_ref *ref, uint64_t most, struct rf_buf *ret_bytes,
+                      struct rf_err *error)
 {
     char name[RF_OBJECT_NAME];
-    rf_ref_name(ref, name);
+    name_in(folder, ref, name);
     enum rf_rc rc =
         repository->bucket->ops->get(repository->bucket, name, &repository->stored, error);
     if (rc != RF_OK && rc != RF_NOT_FOUND) {
@@ -183,7 +190,34 @@ bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, u
     }
     const char *fault =
         rc == RF_NOT_FOUND ? "is missing" : unpack(repository, ref, most, ret_bytes);
-    return fault == NULL || rf_object_fault(repository, ref, fault, error);
+    return fault == NULL || rf_object_fault_in(repository, folder, ref, fault, error);
+}
+
+bool rf_object_put_json(struct rf_repository *repository, const char *folder, const json_t *value,
+                        const char *too_large, struct rf_ref *ret_ref, struct rf_err *error)
+{
+    char *text = json_dumps(value, JSON_COMPACT);
+    bool  good = text == NULL ? RF_FAIL_NO_MEMORY(error)
+                 : !rf_json_fits(rf_slice_str(text))
+                     ? RF_FAIL(error, RF_TOO_LARGE, "%s", too_large)
+                     : rf_object_put_in(repository, folder, rf_slice_str(text), ret_ref, error);
+    free(text);
+    return good;
+}
+
+json_t *rf_object_get_json(struct rf_repository *repository, const char *folder,
+                           const struct rf_ref *ref, const char *if_invalid, struct rf_err *error)
+{
+    struct rf_buf text = {0};
+    json_t       *value = NULL;
+    if (rf_object_get_in(repository, folder, ref, RF_JSON_BYTES_MAX, &text, error) &&
+        (rf_json_fits(rf_buf_slice(&text)) ||
+         rf_object_fault_in(repository, folder, ref, RF_JSON_TOO_LARGE, error))) {
+        value = json_loadb((const char *)text.data, text.size, 0, NULL);
+        (void)(value != NULL || rf_object_fault_in(repository, folder, ref, if_invalid, error));
+    }
+    rf_buf_fini(&text);
+    return value;
 }
 
 static bool note_object(void *user, const char *name, uint64_t size, struct rf_err *error)
@@ -191,10 +225,10 @@ static bool note_object(void *user, const char *name, uint64_t size, struct rf_e
     return rf_id_set_add(user, rf_object_id(name, size)) || RF_FAIL_NO_MEMORY(error);
 }
 
-bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_objects,
-                     struct rf_err *error)
+bool rf_objects_list_in(struct rf_repository *repository, const char *folder,
+                        struct rf_id_set *ret_objects, struct rf_err *error)
 {
-    return repository->bucket->ops->list(repository->bucket, RF_DATA, 1, note_object, ret_objects,
+    return repository->bucket->ops->list(repository->bucket, folder, 1, note_object, ret_objects,
                                          error);
 }
 

@@ -33,7 +33,7 @@ struct rf_ref {
 
 uint32_t rf_ref_size(const struct rf_ref *ref);
 void     rf_ref_name(const struct rf_ref *ref, char ret_name[RF_OBJECT_NAME]);
-/* Returns a hash of an object's name and size, for use in an rf_id_set. */
+/* Returns a hash of an object's size and of its name without the folder, for use in an rf_id_set. */
 uint64_t rf_object_id(const char *name, uint64_t size);
 uint64_t rf_ref_id(const struct rf_ref *ref);
 json_t  *rf_ref_to_json(const struct rf_ref *ref);
@@ -72,19 +72,33 @@ void rf_repository_close(struct rf_repository *repository);
 /* True if the object is the descriptor of another repository that is nested in this one. Returns false if the object cannot be read. */
 bool rf_repository_begins_at(struct rf_repository *repository, const char *name);
 
-bool rf_object_put(struct rf_repository *repository, struct rf_slice bytes, struct rf_ref *ret_ref,
-                   struct rf_err *error);
+/* Stores an object.
+ * @param folder RF_DATA, or that of the log archive */
+bool rf_object_put_in(struct rf_repository *repository, const char *folder, struct rf_slice bytes,
+                      struct rf_ref *ret_ref, struct rf_err *error);
 /* Reads and verifies an object, replacing the contents of the buffer.
  * @param most the limit of its decompressed size, in bytes */
-bool rf_object_get(struct rf_repository *repository, const struct rf_ref *ref, uint64_t most,
-                   struct rf_buf *ret_bytes, struct rf_err *error);
+bool rf_object_get_in(struct rf_repository *repository, const char *folder,
+                      const struct rf_ref *ref, uint64_t most, struct rf_buf *ret_bytes,
+                      struct rf_err *error);
 /* Sets an error message that names the object, and returns false.
  * @param fault such as "is missing" */
-bool rf_object_fault(const struct rf_repository *repository, const struct rf_ref *ref,
-                     const char *fault, struct rf_err *error);
-/* Adds the rf_object_id of every object in the repository to the set. */
-bool rf_objects_list(struct rf_repository *repository, struct rf_id_set *ret_objects,
-                     struct rf_err *error);
+bool rf_object_fault_in(const struct rf_repository *repository, const char *folder,
+                        const struct rf_ref *ref, const char *fault, struct rf_err *error);
+/* The same for the objects of backups. */
+#define rf_object_put(repository, ...) rf_object_put_in(repository, RF_DATA, __VA_ARGS__)
+#define rf_object_get(repository, ...) rf_object_get_in(repository, RF_DATA, __VA_ARGS__)
+#define rf_object_fault(repository, ...) rf_object_fault_in(repository, RF_DATA, __VA_ARGS__)
+/* Stores JSON as an object. @param too_large the error message if it is above the limits for JSON */
+bool rf_object_put_json(struct rf_repository *repository, const char *folder, const json_t *value,
+                        const char *too_large, struct rf_ref *ret_ref, struct rf_err *error);
+/* Loads such an object. Returns NULL on failure. @param if_invalid the fault to report if it is not JSON */
+json_t *rf_object_get_json(struct rf_repository *repository, const char *folder,
+                           const struct rf_ref *ref, const char *if_invalid, struct rf_err *error);
+/* Adds the rf_ref_id of every object in the folder to the set. */
+bool rf_objects_list_in(struct rf_repository *repository, const char *folder,
+                        struct rf_id_set *ret_objects, struct rf_err *error);
+#define rf_objects_list(repository, ...) rf_objects_list_in(repository, RF_DATA, __VA_ARGS__)
 
 bool rf_json_fits(struct rf_slice text);
 /* Stores a document, adding "format" and the members that protect its integrity. */

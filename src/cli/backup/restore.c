@@ -34,11 +34,14 @@ static void suspend(struct rf_worker *worker, const struct rf_restore_plan *plan
     worker->client.policy = (struct rf_retry_policy){.is_quiet = true};
     worker->client.http.is_cancelled = NULL;
     (void)for_each_target(worker, plan, save_if_changed);
+    char until[32];
+    bool is_relative = worker->pool->options->until.kind == RF_UNTIL_AGO;
     rf_err_set(
         &worker->error, cause.rc,
-        "%s. The restore is unfinished, and its tables stay closed: run the same command again to "
+        "%s. The restore is unfinished, and its tables stay closed: run the same command again%s%s to "
         "continue it, or drop them",
-        cause.text);
+        cause.text, is_relative ? " with --until " : "",
+        is_relative ? rf_until_write(plan->recovery.until_ms, until) : "");
 }
 
 /* Creates and fills the tables. Each process of the restore (--share) saves all its progress before it reads that of the others, so the last one to
@@ -126,8 +129,13 @@ static void print(const struct rf_backup_options *options, json_t *report, bool 
     for (size_t t = 0; t < json_array_size(tables); t++) {
         json_t  *table = json_array_get(tables, t);
         uint64_t n = rf_member_u64(table, "items");
-        printf("table %s is restored: %llu item%s\n", rf_cli_text(table, "name"),
-               (unsigned long long)n, n == 1 ? "" : "s");
+        if (json_object_get(report, "until") != NULL) {
+            printf("table %s is restored as it was at %s\n", rf_cli_text(table, "name"),
+                   rf_cli_text(report, "until"));
+        } else {
+            printf("table %s is restored: %llu item%s\n", rf_cli_text(table, "name"),
+                   (unsigned long long)n, n == 1 ? "" : "s");
+        }
     }
     if (rf_member_u64(report, "expired") != 0) {
         printf("%llu of the items have expired since, and were left out\n",
@@ -147,17 +155,24 @@ static void print(const struct rf_backup_options *options, json_t *report, bool 
     }
 }
 
+/* The number of items after a replay is not known. */
 static json_t *describe(const struct rf_restore_plan *plan)
 {
+    char    until[32];
+    bool    has_until = plan->recovery.until_ms != 0;
     json_t *tables = json_array();
     for (size_t t = 0; t < plan->n_targets; t++) {
         const struct rf_target *target = &plan->targets[t];
-        json_array_append_new(tables, json_pack("{sssssIsI}", "name", target->name, "from",
-                                                rf_cli_text(target->table, "name"), "items",
-                                                (json_int_t)rf_member_u64(target->table, "items"),
-                                                "copies", (json_int_t)target->copies));
+        json_array_append_new(tables,
+                              json_pack("{sssssO*sI}", "name", target->name, "from",
+                                        rf_cli_text(target->table, "name"), "items",
+                                        has_until ? NULL : json_object_get(target->table, "items"),
+                                        "copies", (json_int_t)target->copies));
     }
-    return json_pack("{soso}", "backup", rf_manifest_summary(plan->manifest), "tables", tables);
+    return json_pack("{sososs*so*}", "backup", rf_manifest_summary(plan->manifest), "tables",
+                     tables, "until",
+                     has_until ? rf_until_write(plan->recovery.until_ms, until) : NULL, "degraded",
+                     has_until ? json_boolean(plan->recovery.is_degraded) : NULL);
 }
 
 /* Places or removes a hold, a marker document that stops prunes from deleting the backup. Failures are ignored, because the repository may be read-only. */

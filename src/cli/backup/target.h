@@ -5,6 +5,7 @@
 
 #include "cli/backup/pool.h"
 #include "cli/backup/definition.h"
+#include "cli/backup/log/replay.h"
 
 enum rf_target_state {
     RF_TARGET_ABSENT,
@@ -14,14 +15,15 @@ enum rf_target_state {
 };
 
 struct rf_target {
-    json_t              *table; /* the table's entry in the backup's catalog */
-    char                 name[64];
-    struct rf_definition definition;
-    int64_t              copies;
-    bool                 keeps_regions;
-    struct rf_addresses  origins;   /* the value for its `restored_from` */
-    struct rf_restoring  restoring; /* while workers run, the pool's lock protects its `done` */
-    bool                 unsaved;   /* some progress in `done` is not saved in the cluster yet */
+    json_t               *table; /* the table's entry in the backup's catalog */
+    char                  name[64];
+    struct rf_definition  definition;
+    int64_t               copies;
+    bool                  keeps_regions;
+    struct rf_addresses   origins;   /* the value for its `restored_from` */
+    struct rf_log_replay *replay;    /* the rows from the log archive; NULL without --until */
+    struct rf_restoring   restoring; /* while workers run, the pool's lock protects its `done` */
+    bool                  unsaved;   /* some progress in `done` is not saved in the cluster yet */
     /* The following members are what rf_target_look last found in the cluster. */
     enum rf_target_state state;
     uint64_t             incarnation;

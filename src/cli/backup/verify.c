@@ -2,6 +2,7 @@
 #include "cli/backup/verify.h"
 
 #include "cli/backup/choice.h"
+#include "cli/backup/log/upkeep.h"
 #include "cli/backup/names.h"
 #include "cli/backup/operations.h"
 
@@ -134,11 +135,19 @@ static bool verify_backups(struct rf_worker *worker, struct verification *verifi
     return good;
 }
 
-static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
+/* @param problems the first `n_of_backups` concern the backups, and the rest the log archive */
+static bool report(struct rf_worker *worker, json_t *results, json_t *problems, size_t n_of_backups,
+                   size_t n_batches)
 {
     bool json = worker->pool->cli->json;
+    bool is_log_intact = json_array_size(problems) == n_of_backups;
     if (json) {
-        (void)rf_cli_print_json(json_pack("{sOsO}", "backups", results, "problems", problems));
+        (void)rf_cli_print_json(json_pack(
+            "{sOso*sO}", "backups", results, "log",
+            n_batches == 0
+                ? NULL
+                : json_pack("{sIsb}", "batches", (json_int_t)n_batches, "intact", is_log_intact),
+            "problems", problems));
     }
     for (size_t i = 0; !json && i < json_array_size(results); i++) {
         json_t *result = json_array_get(results, i);
@@ -146,20 +155,33 @@ static bool report(struct rf_worker *worker, json_t *results, json_t *problems)
                json_is_true(json_object_get(result, "intact")) ? "intact" : "CORRUPT");
         rf_summary_print_warnings(result);
     }
+    if (!json && n_batches != 0) {
+        printf("the log archive is %s\n", is_log_intact ? "intact" : "CORRUPT");
+    }
     for (size_t i = 0; i < json_array_size(problems); i++) {
         rf_notice("%s", json_string_value(json_array_get(problems, i)));
     }
-    return json_array_size(problems) == 0 ||
+    if (n_of_backups == 0 && !is_log_intact) {
+        return RF_FAIL(
+            &worker->error, RF_CORRUPT,
+            "not all times can be recovered; take a new backup, so that later times do not depend on these batches");
+    }
+    return n_of_backups == 0 ||
            RF_FAIL(
                &worker->error, RF_CORRUPT,
                "not all backups can be restored; `ringfort backup create --full` creates one that does not depend on them");
 }
 
+static bool is_for_one(const struct rf_backup_options *options)
+{
+    return options->name != NULL || options->at_ms != RF_NOT_GIVEN;
+}
+
 static bool choose(struct rf_worker *worker, struct rf_documents *ret_manifests)
 {
     const struct rf_backup_options *options = worker->pool->options;
-    if (options->name != NULL || options->at_ms != RF_NOT_GIVEN) {
-        json_t *chosen = rf_backup_choose(&worker->repository, options, NULL, &worker->error);
+    if (is_for_one(options)) {
+        json_t *chosen = rf_backup_choose(&worker->repository, options, NULL, 0, &worker->error);
         *ret_manifests =
             (struct rf_documents){.list = json_pack("[o]", chosen), .damaged = json_array()};
         return chosen != NULL;
@@ -176,8 +198,12 @@ bool rf_backup_verify(struct rf_worker *worker)
     json_t             *results = json_array();
     bool                good = choose(worker, &manifests);
     struct verification verification = {.problems = manifests.damaged};
-    good = good && verify_backups(worker, &verification, manifests.list, results) &&
-           report(worker, results, verification.problems);
+    good = good && verify_backups(worker, &verification, manifests.list, results);
+    size_t n_of_backups = json_array_size(verification.problems), n_batches = 0;
+    good = good &&
+           (is_for_one(worker->pool->options) ||
+            rf_log_verify(worker, verification.problems, &n_batches)) &&
+           report(worker, results, verification.problems, n_of_backups, n_batches);
     rf_id_set_fini(&verification.sound);
     rf_documents_fini(&manifests);
     json_decref(results);

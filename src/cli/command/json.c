@@ -6,34 +6,34 @@
 #include "cli/command/cli.h"
 #include "cli/term/output.h"
 
-const char *rf_cli_text(json_t *object, const char *name)
+const char *rf_cli_text(const json_t *object, const char *name)
 {
     const char *text = json_string_value(json_object_get(object, name));
     return text == NULL ? "?" : text;
 }
 
-const char *rf_cli_text_or_empty(json_t *object, const char *name)
+const char *rf_cli_text_or_empty(const json_t *object, const char *name)
 {
     const char *text = json_string_value(json_object_get(object, name));
     return text == NULL ? "" : text;
 }
 
-bool rf_cli_is(json_t *object, const char *name, const char *word)
+bool rf_cli_is(const json_t *object, const char *name, const char *word)
 {
     return strcmp(rf_cli_text(object, name), word) == 0;
 }
 
-bool rf_cli_is_true(json_t *object, const char *name)
+bool rf_cli_is_true(const json_t *object, const char *name)
 {
     return json_is_true(json_object_get(object, name));
 }
 
-long long rf_cli_integer(json_t *object, const char *name)
+long long rf_cli_integer(const json_t *object, const char *name)
 {
     return json_integer_value(json_object_get(object, name));
 }
 
-double rf_cli_real(json_t *object, const char *name)
+double rf_cli_real(const json_t *object, const char *name)
 {
     return json_number_value(json_object_get(object, name));
 }

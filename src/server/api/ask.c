@@ -20,7 +20,8 @@ static void reply(struct rf_task *task, struct rf_thread *thread)
     } else if (ask->wait.rc != RF_OK) {
         rf_exchange_problem(ask->exchange, ask->wait.rc, ask->detail, (const char *)ask->body.data);
     } else {
-        rf_exchange_answer(ask->exchange, ask->status == 0 ? 200 : ask->status, "application/json",
+        rf_exchange_answer(ask->exchange, ask->status == 0 ? 200 : ask->status,
+                           ask->type == NULL ? "application/json" : ask->type,
                            rf_buf_slice(&ask->body), ask->location[0] == 0 ? NULL : &location);
     }
 }

@@ -10,6 +10,7 @@ struct rf_api_ask {
     struct rf_store_wait wait; /* its rc is the outcome: RF_OK, or a problem */
     struct rf_exchange  *exchange;
     uint16_t             status;        /* with RF_OK; 0: 200 */
+    const char          *type;          /* of the body with RF_OK; static. NULL: JSON */
     const char          *detail;        /* of the problem; static, or NULL */
     struct rf_buf        body;          /* JSON; of a problem: further members */
     char                 location[128]; /* "": none */

@@ -165,6 +165,12 @@ static const struct {
     const char     *id;
     struct rf_field field;
 } variants[] = {
+    {"position:rows",
+     {"position", TEXT,
+      "The position from that node's previous page. Default: its oldest record."}},
+    {"newer_than:rows",
+     {"newer_than", "{\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0}",
+      "Only rows with a later timestamp, and all rows whose `timestamp` a client has set. This skips old rows that repair and streaming have copied."}},
     {"consistency:listing",
      {"consistency", "{\"type\":\"string\",\"enum\":[\"eventual\",\"strong\"]}",
       "Consistency level. `eventual` needs only one replica of each key, and may miss "

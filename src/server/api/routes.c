@@ -95,6 +95,13 @@ static const uint8_t of_right[] = {RF_BAD_JSON,
 static const uint8_t of_inventory[] = {RF_STARTING, RF_NODE_LEFT, RF_CLOCK_OFFSET, 0};
 static const uint8_t of_rows[] = {OF_ITEMS, RF_CONFLICT, RF_CLOCK_OFFSET, RF_DATA_CORRUPT, 0};
 static const uint8_t of_restore[] = {OF_ITEMS, RF_CLOCK_OFFSET, RF_CONFLICT, RF_DISK_RESERVE, 0};
+static const uint8_t of_log_rows[] = {RF_BAD_QUERY,
+                                      RF_STARTING,
+                                      RF_NODE_NOT_FOUND,
+                                      RF_QUORUM_UNAVAILABLE,
+                                      RF_CHANGE_LOG_OFF,
+                                      RF_OVERLOADED,
+                                      0};
 static const uint8_t of_snapshot[] = {RF_BAD_QUERY, RF_SNAPSHOT_NOT_FOUND, 0};
 static const uint8_t of_snapshots[] = {
     RF_BAD_QUERY, RF_BAD_JSON, RF_INVALID_VALUE, RF_TABLE_NOT_FOUND, RF_STARTING, RF_CONFLICT, 0};
@@ -697,6 +704,13 @@ static const struct rf_route list[] = {
          "response is sent when all live replicas, and at least a majority of the replicas, have stored them.",
      .query = "restore!", .body = RAW, .example = "ROWS", .answer = "{\"stored\":1000}",
      .errors = of_restore},
+    {RF_HTTP_GET, "/admin/v1/log", RF_RIGHT_BACKUP, RF_CLASS_SMALL, RAW, rf_api_log_rows,
+     .id = "readLogRows",
+     .summary = "Read a page of one node's change log, with the encoded rows of all tables",
+     .text =
+         "For `ringfort backup log`. The rows include deletes, and values that were overwritten or deleted since. "
+         "The specification of the backup format describes the pages.",
+     .query = "member position:rows newer_than:rows", .errors = of_log_rows},
     {RF_HTTP_GET, "/admin/v1/snapshots", RF_RIGHT_ADMIN, RF_CLASS_SMALL, JSON, rf_api_snapshot_list,
      .id = "listSnapshots", .shape = "SnapshotList", .summary = "List the snapshots on this node",
      .answer = "{\"snapshots\":[" SNAPSHOT "]}", .errors = of_query},

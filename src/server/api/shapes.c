@@ -247,16 +247,18 @@ static const struct shape {
     {"TokenList", "tokens!:[Token] inactive:[Token]",
      "All tokens. Those in `inactive` were restored, and give no access until they are activated."},
     {"Inventory",
-     "cluster! cluster_id! time_ms!:int partitions!:int checks_restores:bool takes_restored_from:bool owners!:[Owner] tables!:[InventoryTable] roles!:[Role] tokens!:[HashedToken]",
+     "cluster! cluster_id! time_ms!:int partitions!:int checks_restores:bool takes_restored_from:bool takes_until:bool margin_ms:int max_ahead_ms:int n_departed:int owners!:[Owner] tables!:[InventoryTable] roles!:[Role] tokens!:[HashedToken]",
      "The cluster metadata that a backup stores in addition to the items. With `checks_restores`, "
-     "the node rejects a restore's table definition if too many nodes are down."},
-    {"RowsStored", "stored!:int", "The number of items stored. Expired items are not stored."},
-    {"Owner", "name! region rack in_first_region:bool alive!:bool",
+     "the node rejects a restore's table definition if too many nodes are down. With `takes_until`, all nodes support point-in-time recovery. "
+     "`margin_ms` is the longest time between a write's timestamp and its acknowledgement, and `n_departed` counts the nodes that have ever left."},
+    {"RowsStored", "stored!:int",
+     "The number of items stored. Expired items are stored only in a point-in-time recovery."},
+    {"Owner", "name! id region rack in_first_region:bool alive!:bool",
      "A node that owns data. Tables that name no regions are stored in the first region."},
     {"InventoryTable",
-     "name! id! copies!:int serving:int restoring!:bool unfilled:[text] unreadable definition!",
+     "name! id! copies!:int serving:int write_quorum:int local:bool restoring!:bool unfilled:[text] unreadable definition!",
      "A table, for a backup. `copies` is its number of replicas, of which `serving` "
-     "serve this node's reads. The `unfilled` nodes have missed its restore. If missing or disabled plugins leave "
+     "serve this node's reads. `local` stands for `quorum: local`. The `unfilled` nodes have missed its restore. If missing or disabled plugins leave "
      "some keys without a read quorum, `unreadable` is `quorum`, and if they leave some without any replica, it is `any`."},
     {"HashedToken", "id! role! expires sha256! source!",
      "An access token, with the hash of its secret."},

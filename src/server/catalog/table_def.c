@@ -12,6 +12,8 @@ static const struct {
 } later_settings[] = {
     {"restored_from", RF_FEATURE_RESTORED_FROM},
     {"indexes", RF_FEATURE_INDEXES},
+    {"restoring.until", RF_FEATURE_RESTORE_UNTIL},
+    {"restoring.batch", RF_FEATURE_RESTORE_UNTIL},
 };
 
 static uint32_t features_of(const struct rf_table_def *def)

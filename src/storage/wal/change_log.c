@@ -31,6 +31,7 @@ struct rf_change_log {
     pthread_mutex_t             lock;  /* protects the fields below, and the directory */
     struct rf_buf               links; /* an array of struct link, oldest first */
     uint64_t                    lost[RF_LOGS_MAX];
+    uint64_t                    complete_since_ms;
     /* Random ids of the server's starts, newest first. */
     uint64_t run_ids[RUNS_MAX];
 };
@@ -85,7 +86,7 @@ void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir)
     (void)fs.ops->sync_dir(fs.context, dir).rc;
 }
 
-/* Writes the state file. `rest` has the ids of the runs, and the lost segments. */
+/* Writes the state file. `rest` has the fields after the run. */
 static bool write_state(struct rf_fs fs, const char *data_dir, uint64_t secret, uint64_t run,
                         struct rf_slice rest)
 {
@@ -139,6 +140,7 @@ static void save_state(const struct rf_change_log *log)
     for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
         rf_put_u64(&rest, log->lost[i]);
     }
+    rf_put_u64(&rest, log->complete_since_ms);
     if (rest.failed || !write_state(config->fs, config->data_dir, config->secret, run_of(log),
                                     rf_buf_slice(&rest))) {
         rf_change_log_forget_runs(config->fs, config->data_dir);
@@ -166,14 +168,20 @@ static void load_state(struct rf_change_log *log)
             uint64_t lost = rf_get_u64(&reader);
             log->lost[i] = lost < config->first_segment ? lost : 0;
         }
+        if (follows && reader.rest.size != 0) { /* releases before 0.5.0 do not write this field */
+            log->complete_since_ms = rf_get_u64(&reader);
+        }
     }
     rf_buf_fini(&bytes);
 }
 
-static void note_lost(struct rf_change_log *log, struct rf_segment_id id)
+/* Records the loss of a segment. @param ended_ms a time by which the segment was no longer written */
+static void note_lost(struct rf_change_log *log, struct rf_segment_id id, uint64_t ended_ms)
 {
     if (id.number > log->lost[id.log]) {
         log->lost[id.log] = id.number;
+        log->complete_since_ms =
+            ended_ms > log->complete_since_ms ? ended_ms : log->complete_since_ms;
         save_state(log);
     }
 }
@@ -214,7 +222,7 @@ static struct rf_result adopt(struct rf_change_log *log, struct link link)
         result = rf_result(RF_NO_MEMORY);
     }
     if (!rf_ok(result)) {
-        note_lost(log, link.id);
+        note_lost(log, link.id, link.made_ms);
         (void)fs.ops->unlink(fs.context, path).rc;
         return result;
     }
@@ -235,7 +243,7 @@ static bool drop_oldest(struct rf_change_log *log)
     if (n == 0) {
         return false;
     }
-    note_lost(log, oldest->id);
+    note_lost(log, oldest->id, oldest->made_ms);
     link_path(log, oldest, path);
     /* If this fails, the next start finds the file again. */
     (void)fs.ops->unlink(fs.context, path).rc;
@@ -291,6 +299,7 @@ struct rf_change_log *rf_change_log_open(const struct rf_change_log_config *conf
     }
     log->config = *config;
     log->run_ids[0] = config->run_id;
+    log->complete_since_ms = config->wall_ms();
     (void)pthread_mutex_init(&log->lock, NULL);
     dir_path(config->data_dir, log->dir);
     /* If this fails, each later link fails and is logged. */
@@ -303,6 +312,7 @@ struct rf_change_log *rf_change_log_open(const struct rf_change_log_config *conf
     /* A data directory that was restored from snapshots, or used without the change log, has rows that appear in no change record. */
     if (run_of(log) != 0 && log->run_ids[1] == 0) {
         log->run_ids[1] = RF_CHANGE_LOG_ENDED;
+        log->complete_since_ms = config->wall_ms();
     }
     save_state(log);
     fit_limit(log);
@@ -340,7 +350,7 @@ void rf_change_log_keep(struct rf_change_log *log, const char *name, bool is_dam
         linked = is_done ? rf_result(RF_OK) : add_link(log, id);
     }
     if (!rf_ok(linked)) {
-        note_lost(log, id);
+        note_lost(log, id, log->config.wall_ms());
         rf_log(RF_LOG_WARN, "change_log_gap",
                "segment=%s why=\"%s\" text=\"it cannot be kept in %s: change feed consumers that "
                "have not read it yet must repeat their full listing\"",
@@ -357,6 +367,7 @@ void rf_change_log_end_history(struct rf_change_log *log)
     memset(log->run_ids, 0, sizeof(log->run_ids));
     log->run_ids[0] = next_id | 2;
     log->run_ids[1] = RF_CHANGE_LOG_ENDED;
+    log->complete_since_ms = log->config.wall_ms();
     save_state(log);
     pthread_mutex_unlock(&log->lock);
 }
@@ -400,11 +411,13 @@ bool rf_change_log_knows_run(struct rf_change_log *log, uint64_t run_id)
     return run_id != 0 && i < RUNS_MAX;
 }
 
-void rf_change_log_lost(struct rf_change_log *log, uint64_t ret_segments[RF_LOGS_MAX])
+uint64_t rf_change_log_lost(struct rf_change_log *log, uint64_t ret_segments[RF_LOGS_MAX])
 {
     pthread_mutex_lock(&log->lock);
     memcpy(ret_segments, log->lost, sizeof(log->lost));
+    uint64_t complete_since_ms = log->complete_since_ms;
     pthread_mutex_unlock(&log->lock);
+    return complete_since_ms;
 }
 
 struct listing {

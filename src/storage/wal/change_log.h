@@ -30,7 +30,7 @@ void rf_change_log_remove(struct rf_fs fs, const char *data_dir);
  * long recovery. Call it before the number of the run is used up. Does nothing if there is no change log. */
 void rf_change_log_begin_run(struct rf_fs fs, const char *data_dir, uint64_t secret, uint64_t run);
 
-/* Invalidates all earlier positions, so that their readers get a gap. Call it when the segments in DATA/wal are lost, before rf_change_log_open. */
+/* Invalidates all earlier positions, so that their readers get a gap. Call it when the data directory has lost records, before rf_change_log_open. */
 void rf_change_log_forget_runs(struct rf_fs fs, const char *data_dir);
 
 /* Marks the history as incomplete, so that readers at any earlier position get a gap, even those that start from the oldest record. Call it when items
@@ -66,8 +66,9 @@ uint64_t rf_change_log_run_id(struct rf_change_log *log);
 /* Returns whether the change log is continuous since the server process with this id: every later segment was either linked or recorded as lost. Positions
  * from any other process are invalid. */
 bool rf_change_log_knows_run(struct rf_change_log *log, uint64_t run_id);
-/* Returns the newest lost segment of each write-ahead log, or 0 for a log that has lost none. */
-void rf_change_log_lost(struct rf_change_log *log, uint64_t ret_segments[RF_LOGS_MAX]);
+/* Finds the newest lost segment of each write-ahead log, or 0 for a log that has lost none. Returns a time since which the change log is complete:
+ * those segments, and the changes that RF_CHANGE_LOG_ENDED stands for, are all older. */
+uint64_t rf_change_log_lost(struct rf_change_log *log, uint64_t ret_segments[RF_LOGS_MAX]);
 /* Appends an rf_segment_id for each segment in DATA/wal and DATA/changes, starting at the numbers in `from`, sorted by log and number. */
 RF_CHECKED struct rf_result rf_change_log_list(struct rf_change_log *log,
                                                const uint64_t        from[RF_LOGS_MAX],

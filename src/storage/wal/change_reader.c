@@ -117,18 +117,20 @@ static bool reaches_position(struct reading *reading)
     return reaches;
 }
 
-/* Reports a gap for lost segments, and moves the position past them. This runs last, because a segment may be dropped during the read. */
-static void pass_losses(struct rf_change_log *log, const uint64_t from[RF_LOGS_MAX],
+/* Moves the position past lost segments. Returns true if the log has lost one that is not before `from`. */
+static bool pass_losses(struct rf_change_log *log, const struct rf_change_position *from,
                         struct rf_change_read *read)
 {
     uint64_t lost[RF_LOGS_MAX];
-    rf_change_log_lost(log, lost);
+    bool     has_gap = false;
+    read->complete_since_ms = rf_change_log_lost(log, lost);
     for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
-        read->gap = read->gap || (lost[i] != 0 && lost[i] >= from[i]);
+        has_gap = has_gap || (lost[i] != 0 && lost[i] >= from->logs[i].segment);
         if (lost[i] != 0 && lost[i] >= read->position.logs[i].segment) {
             read->position.logs[i] = (struct rf_change_place){.segment = lost[i] + 1};
         }
     }
+    return has_gap;
 }
 
 struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_read *read)
@@ -138,14 +140,16 @@ struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_
     struct rf_buf              ids = {0};
     uint64_t                   from[RF_LOGS_MAX];
     uint64_t                   run_id = rf_change_log_run_id(log);
-    read->gap = position->run_id == 0 ? rf_change_log_knows_run(log, RF_CHANGE_LOG_ENDED)
-                                      : position->run_id != run_id &&
-                                            !(rf_change_log_knows_run(log, position->run_id) &&
-                                              reaches_position(&reading));
+    /* Until the end of this function, read->gap stands only for losses whose time is unknown. */
+    read->gap = position->run_id != 0 && position->run_id != run_id &&
+                !(rf_change_log_knows_run(log, position->run_id) && reaches_position(&reading));
     if (read->gap) {
         *position = (struct rf_change_position){.seeks_end = position->seeks_end};
     }
+    bool has_lost = position->run_id == 0 && rf_change_log_knows_run(log, RF_CHANGE_LOG_ENDED);
+    has_lost = pass_losses(log, position, read) || has_lost;
     position->run_id = run_id;
+    const struct rf_change_position start = *position;
     for (uint32_t i = 0; i < RF_LOGS_MAX; i++) {
         from[i] = position->logs[i].segment;
     }
@@ -154,9 +158,13 @@ struct rf_result rf_change_log_read(struct rf_change_log *log, struct rf_change_
         result = read_segments(&reading, (const void *)ids.data,
                                ids.size / sizeof(struct rf_segment_id));
     }
-    pass_losses(log, from, read);
+    has_lost = pass_losses(log, &start, read) || has_lost; /* dropped during the read */
+    if (read->gap) {
+        read->complete_since_ms = rf_change_log_config(log)->wall_ms();
+    }
     read->at_end = rf_ok(result);
-    read->gap = read->gap && !position->seeks_end;
+    read->gap = (read->gap || has_lost) && !position->seeks_end;
+    read->complete_since_ms = read->gap ? read->complete_since_ms : 0;
     position->seeks_end = position->seeks_end && !read->at_end;
     rf_buf_fini(&ids);
     rf_buf_fini(&reading.buf);

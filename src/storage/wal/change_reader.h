@@ -27,6 +27,8 @@ struct rf_change_read {
     void *argument;
     bool  at_end; /* everything written before the call has been read */
     bool  gap;    /* records after the given position are lost */
+    uint64_t
+        complete_since_ms; /* with `gap`: no lost record was logged after this time; otherwise 0 */
 };
 
 /* Reads records from read->position on. Returns the result codes of rf_fs, or RF_NO_MEMORY. After a failure the position is invalid. */

@@ -79,7 +79,18 @@ def indexes(cluster, lacks):
     check_setting(cluster, lacks, "indexed", "indexes: {by_total: /total}", "`indexes`")
 
 
-CASES = {"RESTORED_FROM": restored_from, "TOKEN_ROTATION": token_rotation, "INDEXES": indexes}
+def restore_until(cluster, lacks):
+    """The log is archived meanwhile."""
+    first, place = cluster.nodes[0], cluster.dir / "backups"
+    cluster.ask(first, "backup", "create", "--to", place)
+    cluster.ask(first, "backup", "log", "--to", place)
+    said = cluster.ask(first, "backup", "restore", "--from", place, "--table", "default", "--as", "recovered", "--until", "latest", code=int(lacks))
+    assert ("finish the upgrade first" in said) == lacks
+    line = 'restoring: {backup: b, source: one.t.0, id: "1", until: 1, batch: "1", units: 1, done: [0]}'
+    check_answer(first.request("POST", "/admin/v1/tables/closed/check", data=definition("closed", line)), lacks, "point-in-time recovery")
+
+
+CASES = {"RESTORED_FROM": restored_from, "TOKEN_ROTATION": token_rotation, "INDEXES": indexes, "RESTORE_UNTIL": restore_until}
 
 # The settings of tables that release 0.4.0 knows.
 BASE_SETTINGS = {"version", "table", "replication.n", "replication.write_quorum", "replication.read_quorum", "replication.regions", "replication.quorum",

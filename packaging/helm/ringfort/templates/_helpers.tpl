@@ -144,3 +144,17 @@ volumeMounts:
 {{- define "ringfort.policyAdvice" -}}
 This StatefulSet restarts a pod even while another one is down. To end that, run `kubectl --namespace {{ .Release.Namespace }} delete statefulset {{ .Release.Name }} --cascade=orphan`, which keeps the pods, and upgrade again.
 {{- end }}
+
+{{/* How the backup commands reach the nodes. */}}
+{{- define "ringfort.backupEnv" -}}
+env:
+  - name: RINGFORT_URL
+    value: {{ include "ringfort.urls" . | quote }}
+  - name: RINGFORT_CA
+    value: /etc/backup/ca/ca.crt
+  - name: RINGFORT_TOKEN
+    valueFrom:
+      secretKeyRef:
+        name: {{ required "set backup.tokenSecret to a Secret with a token that may back up" .Values.backup.tokenSecret | quote }}
+        key: token
+{{- end }}

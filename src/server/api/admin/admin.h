@@ -91,6 +91,8 @@ void rf_api_check_definition(struct rf_exchange *exchange, const char *name, str
 void rf_api_inventory(struct rf_exchange *exchange);
 void rf_api_rows_read(struct rf_exchange *exchange);
 void rf_api_rows_write(struct rf_exchange *exchange);
+/* log_rows.c */
+void rf_api_log_rows(struct rf_exchange *exchange);
 
 /* tables.c */
 void rf_api_table_list(struct rf_exchange *exchange);

@@ -3,6 +3,7 @@
 #include "server/api/admin/admin.h"
 #include "server/api/admin/regions.h"
 #include "server/api/admin/verdict.h"
+#include "server/catalog/tables.h"
 
 static void put_unfilled(struct rf_buf *body, const struct rf_ring *ring,
                          const struct rf_table *table)
@@ -31,6 +32,14 @@ static void put_unreadable(struct rf_buf *body, const struct rf_buf *unusable, u
     }
 }
 
+/* While a table's replication changes, a write may have been acknowledged by the quorum of either side. */
+static void put_quorum(struct rf_buf *body, const struct rf_table *table)
+{
+    uint8_t before = table->side[0].write_quorum, after = table->side[1].write_quorum;
+    rf_json_u64(body, "write_quorum", after != 0 && after < before ? after : before);
+    rf_json_bool(body, "local", rf_table_is_local(table));
+}
+
 static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
 {
     const struct rf_catalog      *catalog = &host->base.server->catalog;
@@ -48,6 +57,9 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
         const struct rf_table *placed = rf_view_table_by_id(view, table->policy.id);
         if (placed != NULL && placed->side[0].n_serving != 0) {
             rf_json_u64(body, "serving", placed->side[0].n_serving);
+        }
+        if (placed != NULL) {
+            put_quorum(body, placed);
         }
         rf_json_bool(body, "restoring", rf_is_restoring(&table->config.restoring));
         put_unfilled(body, view->ring, placed);
@@ -69,6 +81,7 @@ static void put_owners(struct rf_buf *body, const struct rf_shard *shard)
         if (member->state != RF_MEMBER_JOINING && member->state != RF_MEMBER_LEFT) {
             rf_json_open(body, NULL, "{");
             rf_json_text(body, "name", member->name);
+            rf_json_hex(body, "id", member->node);
             rf_api_put_place(body, member->rack);
             rf_json_bool(body, "in_first_region", ring->regions[m] == ring->first_region);
             rf_json_bool(body, "alive", rf_shard_alive(shard, (uint16_t)m));
@@ -76,6 +89,13 @@ static void put_owners(struct rf_buf *body, const struct rf_shard *shard)
         }
     }
     rf_json_close(body, "]");
+}
+
+/* The longest time between a write's version and its acknowledgement. A retry keeps the version of the first attempt, and two clocks may be wrong. */
+static uint64_t margin_ms(const struct rf_node_config *config)
+{
+    return rf_idempotency_window_ms(config) + 2 * (uint64_t)config->limits.request_timeout_ms +
+           2 * rf_hlc_lead_max_ms((uint64_t)config->clock.max_ahead_ms);
 }
 
 void rf_api_inventory(struct rf_exchange *exchange)
@@ -101,6 +121,11 @@ void rf_api_inventory(struct rf_exchange *exchange)
     rf_json_bool(&body, "checks_restores", true);
     rf_json_bool(&body, "takes_restored_from",
                  (atomic_load(&host->base.server->features) & RF_FEATURE_RESTORED_FROM) != 0);
+    rf_json_bool(&body, "takes_until",
+                 (atomic_load(&server->features) & RF_FEATURE_RESTORE_UNTIL) != 0);
+    rf_json_u64(&body, "margin_ms", margin_ms(&server->config));
+    rf_json_u64(&body, "max_ahead_ms", (uint64_t)server->config.clock.max_ahead_ms);
+    rf_json_u64(&body, "n_departed", rf_shard_view(host->shard)->n_departed);
     put_owners(&body, host->shard);
     put_tables(&body, host);
     rf_api_put_roles(&body, &host->live.auth->tokens);

@@ -47,9 +47,21 @@ static bool outlives_table(const struct rf_server_table *table, const struct rf_
            (row->expiry_ms == 0 || row->expiry_ms > rf_hlc_ms(row->version.hlc) + life_ms);
 }
 
-/* Validates the rows, and counts those that have not expired. Returns NULL, or an error message. */
+/* A point-in-time recovery sends several versions of a key in any order, so its tombstones and expired rows must be stored to hide the older ones. */
+static bool takes_history(const struct rf_server_table *table)
+{
+    return table->config.restoring.until_ms != 0;
+}
+
+static bool is_stored(const struct rf_server_table *table, const struct rf_row *row,
+                      uint64_t wall_ms)
+{
+    return takes_history(table) || rf_row_live(row, wall_ms);
+}
+
+/* Validates the rows, and counts those that will be stored. Returns NULL, or an error message. */
 static const char *check_rows(const struct rf_server_table *table, struct rf_slice rows,
-                              uint64_t wall_ms, uint32_t *ret_n_live)
+                              uint64_t wall_ms, uint32_t *ret_n_stored)
 {
     struct rf_row row;
     for (uint32_t n = 0; rows.size != 0; n++) {
@@ -57,38 +69,38 @@ static const char *check_rows(const struct rf_server_table *table, struct rf_sli
             return "a request has at most 2000 rows";
         }
         if (!rf_ok(rf_row_decode(&rows, &row)) || !rf_item_check(&row) ||
-            (row.flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) != 0) {
+            ((row.flags & (RF_ROW_TOMBSTONE | RF_ROW_MARKER)) != 0 && !takes_history(table))) {
             return "the body does not consist of the encoded rows of items";
         }
         if (rf_row_live(&row, wall_ms) && outlives_table(table, &row)) {
             return "an item lives longer than the table's max_ttl allows";
         }
-        *ret_n_live += rf_row_live(&row, wall_ms);
+        *ret_n_stored += is_stored(table, &row, wall_ms);
     }
     return NULL;
 }
 
-/* Creates a write operation for each unexpired row. Returns false if out of memory. */
-static bool make_ops(struct rf_exchange *exchange, uint64_t table, uint64_t wall_ms,
-                     uint32_t n_live)
+/* Creates a write operation for each row that is to be stored. Returns false if out of memory. */
+static bool make_ops(struct rf_exchange *exchange, const struct rf_server_table *table,
+                     uint64_t wall_ms, uint32_t n_stored)
 {
     struct rf_slice rows = exchange->body;
     struct rf_row   row;
-    exchange->ops = RF_NEW_ARRAY(struct rf_item_op, n_live);
+    exchange->ops = RF_NEW_ARRAY(struct rf_item_op, n_stored);
     exchange->batch.is = exchange->ops != NULL;
     while (exchange->ops != NULL && rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
-        if (!rf_row_live(&row, wall_ms)) {
+        if (!is_stored(table, &row, wall_ms)) {
             continue;
         }
         struct rf_item_op *op = &exchange->ops[exchange->n_ops];
-        op->client = (struct rf_client_op){.kind = RF_CLIENT_RESTORE, .table = table};
+        op->client = (struct rf_client_op){.kind = RF_CLIENT_RESTORE, .table = table->view.id};
         op->on_reply = on_stored;
         if (!rf_ok(rf_row_copy(&row, &op->client.row))) {
             break;
         }
         exchange->n_ops++;
     }
-    return exchange->n_ops == n_live;
+    return exchange->n_ops == n_stored;
 }
 
 /* Returns true if the query has the id of the table's current restore. A table of the same name from another restore must not receive the rows. */
@@ -116,13 +128,13 @@ void rf_api_rows_write(struct rf_exchange *exchange)
     struct rf_shard_host *host = exchange->host;
     /* Use the time that the cluster has confirmed. If this node's clock were ahead, live items would be skipped as expired. */
     uint64_t    wall_ms = rf_shard_confirmed_ms(host->shard, rf_loop_now(&host->base.loop));
-    uint32_t    n_live = 0;
-    const char *why = check_rows(table, exchange->body, wall_ms, &n_live);
+    uint32_t    n_stored = 0;
+    const char *why = check_rows(table, exchange->body, wall_ms, &n_stored);
     if (why != NULL) {
         rf_exchange_problem(exchange, RF_INVALID_VALUE, why, NULL);
-    } else if (n_live == 0) {
+    } else if (n_stored == 0) {
         answer_stored(exchange);
-    } else if (!make_ops(exchange, table->view.id, wall_ms, n_live)) {
+    } else if (!make_ops(exchange, table, wall_ms, n_stored)) {
         rf_exchange_drop_ops(exchange);
         rf_exchange_problem(exchange, RF_NO_MEMORY, NULL, NULL);
     } else {

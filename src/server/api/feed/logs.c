@@ -5,6 +5,7 @@
 #include "http/base64.h"
 #include "http/client.h"
 #include "http/scan.h"
+#include "server/api/log_read.h"
 #include "server/api/feed/feed_private.h"
 #include "server/api/feed/values.h"
 #include "server/api/json_text.h"

@@ -66,8 +66,6 @@ void rf_api_index_query(struct rf_exchange *exchange);
 /* log.c */
 /* A page of the change log ends after this many bytes of keys and versions. */
 #define RF_LOG_PAGE_BYTES (512u * 1024)
-#define RF_KEEPS_NO_LOG                                                                            \
-    "keeps no change log: set storage.change_log in its configuration, and restart it"
 struct rf_log_query {
     const struct rf_table           *table;
     const struct rf_role            *role;
