@@ -183,10 +183,10 @@ def test_a_rollback_is_a_gap(cluster, tmp_path):
     repository.restore("default", when)
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize("purges", [pytest.param(False, marks=pytest.mark.slow), pytest.param(True, marks=pytest.mark.large)])
 @pytest.mark.settings(SHORT_MARGIN)
-def test_an_interrupted_restore_keeps_its_tombstones(tmp_path):
-    """A table with one replica needs no repair before it purges tombstones. The backup's rows come after those that delete them."""
+def test_an_interrupted_restore_keeps_its_tombstones(tmp_path, purges):
+    """The backup's rows come after those that delete them. A table with one replica purges tombstones on its own, after two minutes."""
     with Cluster(1, {"storage.partitions": 1}) as cluster:
         node, repository = cluster.nodes[0], Repository(cluster, tmp_path)
         make_table(node, "single", "replication: {n: 1}\ntombstone_grace: 8s\n")
@@ -206,10 +206,11 @@ def test_an_interrupted_restore_keeps_its_tombstones(tmp_path):
         write(node, "single", {"later": None})
 
         def has_purged():
-            assert node.request("POST", "/admin/v1/repairs?wait=true").ok
+            pass_time(2)
             compact(node)
             return stats(node, "single")["file_tombstones"] == 0
-        until(has_purged, "the open table has purged a tombstone that is younger than the restore", 120)
+        if purges:
+            until(has_purged, "the open table has purged a tombstone that is younger than the restore", 600)
         compact(node)
         repository.log()
         for other in (("--table", "single", "--as", "copy"), ("--table", "single", "--as", "copy", "--until", "3s ago")):

@@ -12,7 +12,7 @@
 #define WRITES (ROUNDS * ROUND_WRITES)
 #define SMALL_BYTES 12000u /* about three segments */
 
-/* Write number i has the key i and the version i + 1. */
+/* Write number i has the key i and the version i + 1, which is also the time of the write. */
 struct fixture {
     struct store_fixture      base;
     struct rf_disk           *disk;
@@ -22,7 +22,8 @@ struct fixture {
     struct rf_change_position position;
     unsigned                  n_sent;
     bool                      is_owed[WRITES], was_given[WRITES];
-    bool                      has_gap; /* since the last check */
+    bool                      has_gap;           /* since the last check */
+    uint64_t                  complete_since_ms; /* likewise */
 };
 
 struct totals {
@@ -34,9 +35,11 @@ static struct rf_store *store_of(struct fixture *fixture)
     return rf_db_store(fixture->base.db, 0);
 }
 
-static uint64_t fixed_wall_ms(void)
+static uint64_t now_ms;
+
+static uint64_t wall_ms(void)
 {
-    return 1;
+    return now_ms;
 }
 
 static void open_log(struct fixture *fixture)
@@ -49,7 +52,7 @@ static void open_log(struct fixture *fixture)
         .secret = run->secret,
         .first_segment = run->first_segment,
         .run_id = rf_rng_next(&fixture->rng) | 1,
-        .wall_ms = fixed_wall_ms,
+        .wall_ms = wall_ms,
     });
     assert_non_null(fixture->log);
     rf_db_set_change_log(fixture->base.db, fixture->log);
@@ -68,6 +71,7 @@ static void write_one(struct fixture *fixture)
     char                 key[16], value[128];
     struct rf_store_done done = {0};
     unsigned             number = fixture->n_sent++;
+    now_ms = number + 1;
     snprintf(key, sizeof(key), "%u", number);
     snprintf(value, sizeof(value), "%0*u", 1 + (int)rf_rng_below(&fixture->rng, 120), number);
     struct rf_row row = row_of(key, number + 1, value);
@@ -112,6 +116,10 @@ static bool read_page(struct fixture *fixture, uint64_t max_bytes)
     }
     fixture->position = read.position;
     fixture->has_gap = fixture->has_gap || read.gap;
+    assert_true(read.gap == (read.complete_since_ms != 0));
+    if (read.complete_since_ms > fixture->complete_since_ms) {
+        fixture->complete_since_ms = read.complete_since_ms;
+    }
     return read.at_end;
 }
 
@@ -133,7 +141,7 @@ static void write_until_the_disk_stops(struct fixture *fixture)
     }
 }
 
-/* What the reader has got is in the store, and it has got what was acknowledged, unless it was told of a gap. */
+/* What the reader has got is in the store, and it has got what was acknowledged, unless it was told of a gap that ends later. */
 static void check_reader(struct fixture *fixture, struct totals *totals)
 {
     char key[16];
@@ -142,7 +150,8 @@ static void check_reader(struct fixture *fixture, struct totals *totals)
     }
     for (unsigned i = 0; i < fixture->n_sent; i++) {
         snprintf(key, sizeof(key), "%u", i);
-        assert_true(fixture->was_given[i] || !fixture->is_owed[i] || fixture->has_gap);
+        assert_true(fixture->was_given[i] || !fixture->is_owed[i] ||
+                    i + 1 <= fixture->complete_since_ms);
         if (fixture->was_given[i]) {
             struct rf_store_done done = read_key(store_of(fixture), TEST_TABLE, rf_slice_str(key));
             assert_int_equal(RF_STORE_FOUND, done.status);
@@ -153,6 +162,7 @@ static void check_reader(struct fixture *fixture, struct totals *totals)
     totals->gaps += fixture->has_gap;
     totals->rounds_with_links += rf_change_log_stats(fixture->log).bytes != 0;
     fixture->has_gap = false;
+    fixture->complete_since_ms = 0;
 }
 
 /* The reader follows it from its first start. */
@@ -160,6 +170,7 @@ static void open_node(struct fixture *fixture, uint64_t seed, uint64_t max_bytes
 {
     *fixture =
         (struct fixture){.disk = rf_disk_new(seed), .rng = {.state = seed}, .max_bytes = max_bytes};
+    now_ms = 1;
     fixture->base.config = small_config(rf_disk_fs(fixture->disk), "/node");
     fixture->base.config.n_partitions = 1;
     fixture->base.config.wal_allocate = seed % 2 == 0 ? 0 : 2048;
