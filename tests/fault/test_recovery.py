@@ -138,6 +138,24 @@ def test_an_overflow_of_the_logs_and_a_prune(cluster, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.settings(SHORT_MARGIN)
+def test_current_timestamps_and_the_log_of_a_table_that_later_backups_leave_out(tmp_path):
+    with Cluster(1) as cluster:
+        node, repository = cluster.nodes[0], Repository(cluster, tmp_path)
+        make_table(node, "large", "replication: {n: 1}\n")
+        repository.create()
+        for turn in range(3):
+            write(node, "default", {f"k{turn}": b"1"}, timestamp=int(time.time() * 1000))
+            write(node, "large", {f"k{turn}": b"1"})
+            pass_time(7)  # more than half of the margin
+            last = repository.create("--exclude", "large") if turn == 2 else None
+            repository.log()
+        assert repository.intervals()[last][0]["reason"] is None
+        assert repository.offline("prune", "--keep", "1d", "--keep-log", "0")["log_batches"] == 0
+        assert len(repository.values("large", "latest")) == 3
+
+
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH, SHORT_MARGIN)
 def test_lost_logs_count_together_only_within_a_margin(cluster, tmp_path):
     n1, n2, n3 = cluster.nodes

@@ -39,7 +39,10 @@ bool rf_ask_get(struct rf_worker *worker, const char *target)
 
 json_t *rf_ask_inventory(struct rf_worker *worker)
 {
-    if (!rf_ask_get(worker, "/admin/v1/inventory")) {
+    worker->client.policy.late_ms = RF_HEDGE_MS; /* the first URL may be that of a frozen node */
+    bool is_answered = rf_ask_get(worker, "/admin/v1/inventory");
+    worker->client.policy.late_ms = 0;
+    if (!is_answered) {
         return NULL;
     }
     json_t  *inventory = rf_ask_answer(worker);

@@ -5,6 +5,8 @@
 #include "cli/backup/pool.h"
 
 #define RF_TABLES_PATH "/admin/v1/tables/"
+/* A cheap request also goes to a second node after this long without a response. */
+#define RF_HEDGE_MS 1000u
 
 /* Gives each worker a client, spread over the URLs, and fetches the cluster's inventory (tables, roles, nodes). Returns NULL on failure.
  * Thread: the main one. */

@@ -250,7 +250,7 @@ static bool check_lives(struct rf_worker *worker, const struct rf_restore_plan *
            target->replay->life_ms <= max_ttl_ms + rf_member_u64(plan->inventory, "max_ahead_ms") ||
            RF_FAIL(
                &worker->error, RF_CONFLICT,
-               "its max_ttl was raised after the backup, and some items live longer: give the later definition with --definition FILE");
+               "its max_ttl was raised after the backup, and items may live longer: give the later definition with --definition FILE");
 }
 
 static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *table,

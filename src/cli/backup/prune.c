@@ -89,6 +89,22 @@ static bool mark_index(struct rf_worker *worker, void *user, size_t i)
     return good;
 }
 
+/* Adds to the manifest what rf_log_prune needs to know of its catalog. */
+static bool name_tables(json_t *manifest, const json_t *catalog)
+{
+    json_t *names = json_array(), *left_out = json_object(), *table = NULL;
+    size_t  t = 0;
+    bool    good = json_object_update_new(
+                       manifest, json_pack("{soso}", "table_names", names, "left_out", left_out)) == 0;
+    json_array_foreach (json_object_get(catalog, "tables"), t, table) {
+        good = good && json_array_append(names, json_object_get(table, "name")) == 0;
+    }
+    json_array_foreach (json_object_get(catalog, "left_out"), t, table) {
+        good = good && json_object_set_new(left_out, rf_cli_text(table, "name"), json_true()) == 0;
+    }
+    return good;
+}
+
 static bool keep_finished(struct pruning *pruning, json_t *manifest)
 {
     struct rf_worker *worker = pruning->worker;
@@ -96,7 +112,8 @@ static bool keep_finished(struct pruning *pruning, json_t *manifest)
     json_t           *catalog = rf_catalog_load(&worker->repository, manifest, &worker->error);
     json_t           *tables = json_object_get(catalog, "tables");
     bool good = catalog != NULL && rf_ref_of_json(json_object_get(manifest, "catalog"), &ref) &&
-                (rf_id_set_add(&pruning->needed, id_of(&ref)) || RF_FAIL_NO_MEMORY(&worker->error));
+                ((rf_id_set_add(&pruning->needed, id_of(&ref)) && name_tables(manifest, catalog)) ||
+                 RF_FAIL_NO_MEMORY(&worker->error));
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
         for (size_t s = 0; good && s < rf_catalog_n_slices(json_array_get(tables, t)); s++) {
             ref = rf_catalog_index(json_array_get(tables, t), s);

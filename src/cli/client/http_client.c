@@ -16,6 +16,7 @@
 
 /* Response size limit; the largest value takes 86 MiB as base64. */
 #define ANSWER_MAX (128u * 1024 * 1024)
+#define CONNECTIONS_KEPT 32L
 #define WAIT_MAX_US 1000000u /* longest wait between checks of the timeout */
 
 /* The state of one request and its response. */
@@ -55,7 +56,9 @@ static bool make_handles(struct rf_http_client *client)
 {
     client->curl = client->curl != NULL ? client->curl : curl_easy_init();
     client->multi = client->multi != NULL ? client->multi : curl_multi_init();
-    return client->curl != NULL && client->multi != NULL;
+    /* A client that alternates between nodes keeps a connection to each. */
+    return client->curl != NULL && client->multi != NULL &&
+           curl_multi_setopt(client->multi, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT) == CURLM_OK;
 }
 
 struct rf_result rf_http_client_init(struct rf_http_client *client, const char *url,
@@ -228,6 +231,8 @@ static size_t on_header(char *line, size_t one, size_t size, void *user)
     exchange->has_head = true;
     exchange->result->names_replicas |=
         size > 18 && strncasecmp(line, "ringfort-replicas:", 18) == 0;
+    exchange->result->was_forwarded |=
+        size > 21 && strncasecmp(line, "ringfort-coordinator:", 21) == 0;
     const char *open =
         size > 5 && strncasecmp(line, "etag:", 5) == 0 ? memchr(line, '"', size) : NULL;
     const char *close =

@@ -57,7 +57,9 @@ struct rf_http_result {
     uint32_t retry_after_s; /* 0 if the response has no Retry-After */
     bool     sent;          /* false: no connection was made, so the server has done nothing */
     bool was_cut; /* the peer ended the TLS handshake, as a load balancer does whose node is down */
-    bool names_replicas;     /* has the header Ringfort-Replicas, as a node's item responses do */
+    bool names_replicas; /* has the header Ringfort-Replicas, as a node's item responses do */
+    bool
+        was_forwarded; /* has the header Ringfort-Coordinator: another node has performed the request */
     uint64_t      moved_us;  /* when the request started, or body bytes were last transferred */
     char          etag[128]; /* the ETag without its quotes, or empty */
     struct rf_buf body;

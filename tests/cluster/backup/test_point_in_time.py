@@ -104,7 +104,8 @@ def test_times_as_people_type_them(node, repository):
     east = utc.astimezone(timezone(timedelta(hours=5, minutes=30)))
     for text in ("2021-03-02T14:30:00Z", "2021-03-02t14:30z", " 2021-03-02 14:30 UTC\r\n", "2021-03-02 14:30:00+00", east.isoformat(), str(east),
                  "2021-03-02 09:30 -0500", "2021-03-02 16:30 UTC+02", "2021-03-02 14:30:00.000 +0000 UTC", "20210302T143000Z", f"@{utc.timestamp():.0f}",
-                 "Tue, 02 Mar 2021 14:30:00 GMT", "Tue Mar  2 14:30:00 UTC 2021"):
+                 "Tue, 02 Mar 2021 14:30:00 GMT", "Tue Mar  2 14:30:00 UTC 2021", "Tue Mar  2 02:30:00 PM UTC 2021",
+                 "Tue 02 Mar 2021 02:30:00 PM UTC", "Tue  2 Mar 14:30:00 UTC 2021"):
         assert "--until means 2021-03-02T14:30:00Z (UTC)" in repository.refusal("default", text), text
     assert "--until means 2021-03-02T14:30:00.250Z" in repository.refusal("default", "2021-03-02 14:30:00,2509Z")
     for text in ("10m ago", "10 minutes ago", "600s AGO", "9m60s ago"):
@@ -113,7 +114,8 @@ def test_times_as_people_type_them(node, repository):
                       ("2021-03-02 02:30 PM UTC", "24 hours"), ("14:30", "no date"), ("14:30Z", "no date"), ("2021-03-02", "time of day"),
                       ("2021-02-30 14:30Z", "no such day"), ("21-03-02 14:30Z", "four digits"), ("Wed, 02 Mar 2021 14:30:00 GMT", "no such day"),
                       ("03/02/2021 14:30Z", "write it like"), ("10m", "needs the word `ago`"), ("1614695400", "Put @"), ("10 ago", "a duration like"),
-                      ("yesterday", "write it like"), ("2021-03-02 14:30 +25:00", "zone"), ("9" * 5000, "ambiguous")):
+                      ("yesterday", "write it like"), ("2021-03-02 14:30 +25:00", "zone"), ("9" * 5000, "ambiguous"),
+                      ("2021-03-02 14:30.5Z", "24 hours")):
         assert why in refusal(*repository.restore_words("default", text, "never"), cluster=repository.cluster, code=64), text
     for more in (("--at", "2021-03-02T14:30:00Z"), ("--share", "1/2")):
         assert more[0] in refusal(*repository.restore_words("default", "latest", "never"), *more, cluster=repository.cluster, code=64)
@@ -128,10 +130,10 @@ def test_dropped_and_new_tables(node, repository):
     make_table(node, "short")
     make_table(node, "young")
     write(node, "short", {"new": b"2"})
+    until(lambda: all("young" in table_names(one) for one in repository.cluster.nodes), "all nodes know")
+    later = moment()
     assert {"short", "young"} <= set(json.loads(repository.log("-o", "json", code=4).stdout)["tables_without_backup"])
     assert repository.values("short", before) == {"old": [b"1"]} and "A new table has its name" in repository.said
-    later = moment()
-    repository.log(code=4)
     assert "the backup does not have the new table" in repository.refusal("short", later)
     assert "no backup with a table 'young'" in repository.refusal("young", later)
 
@@ -201,10 +203,11 @@ def test_a_corrupt_or_later_last_batch(node, repository):
     repository.create("--table", "last")
     repository.log()
     write(node, "last", {"k": b"1"})
+    before = moment()
     repository.log()
     flip(repository.batches()[-1], 20)
     assert "continuing from the batch before it" in repository.log().stderr
-    assert repository.values("last", "latest") == {"k": [b"1"]}
+    assert repository.values("last", "latest") == repository.values("last", before) == {"k": [b"1"]}
     with forge(repository.batches()[-1]) as document:
         document["log_format"] = 2
     assert "use a later release" in repository.log(code=1).stderr
@@ -244,6 +247,36 @@ def test_into_a_new_cluster(tmp_path, store, request):
         assert backup(*words, before, cluster=new, env=env)["inactive_tokens"] == ["leaked"]
         assert values(new.nodes[0], "private-name") == {"k": [b"private value"]}
         assert new.nodes[0].request("GET", "/admin/v1/tokens", headers={"Authorization": f"Bearer {token}"}).status_code == 401
+
+
+def test_a_restore_of_all_tables(tmp_path):
+    """One table is excluded from the archive, one was replaced, and one existed only between two runs."""
+    with Cluster(1) as cluster:
+        node, repository = cluster.nodes[0], Repository(cluster, tmp_path)
+        for name in ("cache", "replaced"):
+            make_table(node, name, "replication: {n: 1}\n")
+        write(node, "cache", {"saved": b"1"})
+        repository.create()
+        drop(node, "replaced")
+        for name in ("replaced", "brief"):
+            make_table(node, name, "replication: {n: 1}\n")
+        for name in ("default", "cache", "brief"):
+            write(node, name, {"later": b"2"})
+        drop(node, "brief")
+        repository.log("--exclude", "cache")
+        drop(node, "replaced")
+        words = "restore", "--from", tmp_path, "--until", "latest", "--replace", "--yes"
+        assert "the table replaced was created after the backup" in refusal(*words, cluster=cluster)
+        said = run(*words, "--degraded", cluster=cluster).stderr
+        assert "cache is restored as it was in the backup" in said and "was dropped before `backup log` saw it" in said
+        assert {name: list(values(node, name)) for name in table_names(node)} == {"default": ["later"], "cache": ["saved"]}
+        write(node, "default", {"last": b"3"})
+        repository.create()
+        assert "newer than the log archive" in run(*words, cluster=cluster).stderr and sorted(values(node, "default")) == ["last", "later"]
+        for name in table_names(node):
+            drop(node, name)
+        repository.create()
+        assert "has no table" in refusal(*words, cluster=cluster)
 
 
 def test_the_log_needs_the_backup_permission_and_is_audited(tmp_path):

@@ -16,7 +16,13 @@
     16u /* nodes that give a page before the rows are stored, which bounds the memory */
 /* A node that does not respond is left for the next run, because the other replicas' logs normally have the same writes. */
 #define ATTEMPTS 3u
-#define HEDGE_MS 1000u
+
+/* The reading of one node's log. */
+struct reader {
+    json_t  *member; /* in the batch's "members" */
+    uint32_t url, n_urls_tried;
+    bool     has_more;
+};
 
 struct copying {
     struct rf_archive    archive;
@@ -25,11 +31,12 @@ struct copying {
     json_t              *inventory;
     json_t              *batch; /* while workers run, the pool's lock protects it */
     struct rf_batch_name name;
-    json_t              *pending; /* the members of the batch whose logs have more to read */
-    json_t              *round[ROUND_MAX];
-    bool                 has_more[ROUND_MAX];
-    json_t              *unread; /* for each node that could not be read, by its name, the reason */
-    uint64_t             batch_bytes, n_rows;
+    /* For the members of the batch that have more to read, in the order of their turns. */
+    struct reader *readers;
+    size_t         n_readers;
+    uint32_t       failed_urls; /* a bit for each; protected by the pool's lock */
+    json_t        *unread;      /* for each node that could not be read, by its name, the reason */
+    uint64_t       batch_bytes, n_rows;
 };
 
 /* ---- Reading -------------------------------------------------------------------------------- */
@@ -57,7 +64,7 @@ static bool ask_page(struct rf_worker *worker, struct copying *copying, const js
                   rf_cli_is(member, "position", "") ? NULL : rf_cli_text(member, "position"));
     rf_buf_append(&target, "", 1);
     worker->client.policy =
-        (struct rf_retry_policy){.tries = ATTEMPTS, .late_ms = HEDGE_MS, .is_quiet = true};
+        (struct rf_retry_policy){.tries = ATTEMPTS, .late_ms = RF_HEDGE_MS, .is_quiet = true};
     bool good =
         target.failed
             ? RF_FAIL_NO_MEMORY(&worker->error)
@@ -89,17 +96,37 @@ static bool take_page(struct rf_worker *worker, struct copying *copying, json_t 
             RF_FAIL_NO_MEMORY(&worker->error));
 }
 
+/* Any node forwards the request, but that doubles the cost for the cluster. So a reader tries the URLs in turn until one is that of its node. */
+static void choose_url(struct copying *copying, const struct rf_node_client *client,
+                       struct reader *reader)
+{
+    copying->failed_urls |= (uint32_t)(client->url_at != reader->url) << reader->url;
+    reader->url = client->url_at;
+    for (uint32_t url = reader->url;
+         client->result.was_forwarded && reader->n_urls_tried < client->n_urls;) {
+        reader->n_urls_tried++;
+        url = (url + 1) % client->n_urls;
+        if ((copying->failed_urls >> url & 1) == 0) {
+            reader->url = url;
+            break;
+        }
+    }
+}
+
 static bool read_page(struct rf_worker *worker, void *user, size_t i)
 {
     struct copying    *copying = user;
-    json_t            *member = copying->round[i];
+    struct reader     *reader = &copying->readers[i];
     struct rf_log_page page = {0};
-    bool               is_read = ask_page(worker, copying, member, &page);
-    copying->has_more[i] = is_read && !page.at_end;
+    worker->client.url_at = reader->url;
+    bool is_read = ask_page(worker, copying, reader->member, &page);
+    reader->has_more = is_read && !page.at_end;
     pthread_mutex_lock(&worker->pool->lock);
-    bool good = !is_read || take_page(worker, copying, member, &page);
-    if (!is_read) {
-        json_object_set_new(copying->unread, rf_cli_text(member, "name"),
+    bool good = !is_read || take_page(worker, copying, reader->member, &page);
+    if (is_read) {
+        choose_url(copying, &worker->client, reader);
+    } else {
+        json_object_set_new(copying->unread, rf_cli_text(reader->member, "name"),
                             json_string_nocheck(worker->error.text));
     }
     pthread_mutex_unlock(&worker->pool->lock);
@@ -109,16 +136,16 @@ static bool read_page(struct rf_worker *worker, void *user, size_t i)
 /* Reads a page from each of the next nodes. The logs advance in step, so that the copies of a row arrive close together. */
 static bool read_round(struct rf_worker *worker, struct copying *copying)
 {
-    size_t n = 0;
-    for (; n < ROUND_MAX && json_array_size(copying->pending) != 0; n++) {
-        copying->round[n] = json_array_get(copying->pending, 0); /* the batch keeps it alive */
-        json_array_remove(copying->pending, 0);
-    }
-    bool good = rf_pool_run(worker, NULL, n, read_page, copying);
-    for (size_t i = 0; good && i < n; i++) {
-        good = !copying->has_more[i] ||
-               json_array_append(copying->pending, copying->round[i]) == 0 ||
-               RF_FAIL_NO_MEMORY(&worker->error);
+    struct reader round[ROUND_MAX];
+    size_t        n = copying->n_readers < ROUND_MAX ? copying->n_readers : ROUND_MAX;
+    bool          good = rf_pool_run(worker, NULL, n, read_page, copying);
+    memcpy(round, copying->readers, n * sizeof(*round));
+    copying->n_readers -= n;
+    memmove(copying->readers, copying->readers + n, copying->n_readers * sizeof(*round));
+    for (size_t i = 0; i < n; i++) {
+        if (round[i].has_more) {
+            copying->readers[copying->n_readers++] = round[i];
+        }
     }
     return good && rf_spool_store(worker, copying->spool, copying->batch);
 }
@@ -162,16 +189,22 @@ static bool begin_batch(struct rf_worker *worker, struct copying *copying)
         rf_batch_owner(copying->name.id, pool->workers[i].repository.owner);
     }
     copying->batch_bytes = 0;
-    json_array_clear(copying->pending);
     json_object_clear(copying->unread);
-    bool good = copying->batch != NULL;
-    json_array_foreach (json_object_get(copying->batch, "members"), m, member) {
+    json_t *members = json_object_get(copying->batch, "members");
+    rf_mem_free(copying->readers);
+    copying->readers = RF_NEW_ARRAY(struct reader, json_array_size(members) + 1);
+    copying->n_readers = 0;
+    bool good = copying->batch != NULL && copying->readers != NULL;
+    json_array_foreach (members, m, member) {
         const char *name = rf_cli_text(member, "name");
-        json_t     *owner = rf_find_named(json_object_get(copying->inventory, "owners"), name);
-        good = good &&
-               (rf_cli_is_true(owner, "alive")
-                    ? json_array_append(copying->pending, member)
-                    : json_object_set_new(copying->unread, name, json_string("it is down"))) == 0;
+        if (!rf_cli_is_true(rf_find_named(json_object_get(copying->inventory, "owners"), name),
+                            "alive")) {
+            good =
+                good && json_object_set_new(copying->unread, name, json_string("it is down")) == 0;
+        } else if (good) { /* the URL that has given the inventory is known to work */
+            copying->readers[copying->n_readers++] =
+                (struct reader){.member = member, .url = worker->client.url_at};
+        }
     }
     return good || RF_FAIL_NO_MEMORY(&worker->error);
 }
@@ -194,7 +227,7 @@ static bool write_batch(struct rf_worker *worker, struct copying *copying, uint6
 {
     uint64_t began_us = rf_clock_now().mono_us;
     bool     good = begin_batch(worker, copying);
-    while (good && json_array_size(copying->pending) != 0 && copying->batch_bytes < BATCH_BYTES &&
+    while (good && copying->n_readers != 0 && copying->batch_bytes < BATCH_BYTES &&
            rf_clock_now().mono_us - began_us < BATCH_US) {
         good = read_round(worker, copying);
     }
@@ -229,15 +262,14 @@ static bool write_batches(struct rf_worker *worker, struct copying *copying)
             !write_batch(worker, copying, asked_us)) {
             return false;
         }
-    } while (json_array_size(copying->pending) != 0);
+    } while (copying->n_readers != 0);
     return true;
 }
 
 bool rf_backup_log(struct rf_worker *worker)
 {
-    struct copying copying = {
-        .inventory = rf_ask_connect(worker), .pending = json_array(), .unread = json_object()};
-    bool good =
+    struct copying copying = {.inventory = rf_ask_connect(worker), .unread = json_object()};
+    bool           good =
         copying.inventory != NULL &&
         (rf_cli_random(&worker->rng.state) ||
          RF_FAIL(&worker->error, RF_IO_ERROR, "the batch has no id")) &&
@@ -254,7 +286,7 @@ bool rf_backup_log(struct rf_worker *worker)
     rf_documents_fini(&copying.manifests);
     json_decref(copying.inventory);
     json_decref(copying.batch);
-    json_decref(copying.pending);
+    rf_mem_free(copying.readers);
     json_decref(copying.unread);
     return good;
 }

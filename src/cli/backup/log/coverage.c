@@ -181,7 +181,8 @@ const json_t *rf_coverage_namesake(const struct rf_coverage *coverage, const jso
         const json_t *first = json_array_get(periods, 0);
         uint64_t      seen_ms = rf_member_u64(first, "first_seen_ms");
         if (rf_same_member(first, table, "name") && !rf_cli_is(table, "id", id) &&
-            seen_ms > rf_member_u64(coverage->manifest, "ended_ms") &&
+            rf_member_u64(rf_history_table(coverage->batch, id), "seen_ms") >
+                rf_member_u64(coverage->manifest, "ended_ms") &&
             (found == NULL || seen_ms < rf_member_u64(found, "first_seen_ms"))) {
             found = first;
         }
@@ -189,17 +190,16 @@ const json_t *rf_coverage_namesake(const struct rf_coverage *coverage, const jso
     return found;
 }
 
-void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, bool degraded,
+void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, enum rf_rules rules,
                        struct rf_limit *limit)
 {
-    const char   *id = rf_cli_text(table, "id");
-    const json_t *periods = json_object_get(json_object_get(coverage->batch, "tables"), id);
-    const json_t *namesake = rf_coverage_namesake(coverage, table);
-    if (!degraded) {
-        limit_by_quorum(coverage, table, 0, limit);
-        limit_by_timestamps(
-            coverage, json_object_get(json_object_get(coverage->batch, "backdated"), id), limit);
-    }
+    const char     *id = rf_cli_text(table, "id");
+    const json_t   *periods = json_object_get(json_object_get(coverage->batch, "tables"), id);
+    const json_t   *namesake = rf_coverage_namesake(coverage, table);
+    struct rf_limit of_logs = {.until_ms = UINT64_MAX}, of_table = of_logs;
+    limit_by_quorum(coverage, table, 0, &of_logs);
+    limit_by_timestamps(
+        coverage, json_object_get(json_object_get(coverage->batch, "backdated"), id), &of_logs);
     for (size_t i = 0; i < json_array_size(periods); i++) {
         const json_t *period = json_array_get(periods, i);
         uint64_t      from_ms = rf_member_u64(period, "from_ms");
@@ -207,15 +207,21 @@ void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, 
             rf_member_u64(period, "to_ms") < rf_backup_log_start_ms(coverage->manifest)) {
             continue;
         }
-        if (!degraded) {
-            limit_by_quorum(coverage, period, from_ms, limit);
-        }
+        limit_by_quorum(coverage, period, from_ms, &of_logs);
         if (rf_cli_is_true(period, "excluded")) {
-            lower(limit, from_ms, "`backup log --exclude` has left the table out");
+            lower(&of_table, from_ms, "`backup log --exclude` has left the table out");
         }
     }
     if (namesake != NULL) {
-        lower(limit, rf_member_u64(namesake, "first_seen_ms"),
+        lower(&of_table, rf_member_u64(namesake, "first_seen_ms"),
               "the table was dropped, and the backup does not have the new table of that name");
+    }
+    if (rules != RF_STRICT_FOR_ALL) {
+        lower(limit, of_table.until_ms, of_table.reason);
+    }
+    if (rules != RF_DEGRADED) {
+        bool counts = of_logs.until_ms < of_table.until_ms;
+        lower(limit, counts ? of_logs.until_ms : rf_member_u64(coverage->batch, "started_ms"),
+              counts ? of_logs.reason : "");
     }
 }

@@ -29,12 +29,18 @@ uint64_t rf_backup_floor_ms(const json_t *manifest);
 /* Returns the earliest time at which a node may have logged a version above the floor. */
 uint64_t rf_backup_log_start_ms(const json_t *manifest);
 
+enum rf_rules {
+    RF_STRICT,
+    /* For a restore of all tables: one that was excluded or replaced sets no limit for the others. */
+    RF_STRICT_FOR_ALL,
+    RF_DEGRADED, /* ignore whatever can only make writes missing or deleted items return */
+};
+
 /* Returns false if memory runs out. */
 bool rf_coverage_init(struct rf_coverage *coverage, const json_t *manifest, const json_t *batch);
 /* Lowers the limit to the one of a table. A new limit starts at UINT64_MAX.
- * @param table from the backup's catalog
- * @param degraded ignore whatever can only make writes missing or deleted items return */
-void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, bool degraded,
+ * @param table from the backup's catalog */
+void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, enum rf_rules rules,
                        struct rf_limit *limit);
 /* Returns the first settings of a later table that has the name of this one, or NULL if there is none. */
 const json_t *rf_coverage_namesake(const struct rf_coverage *coverage, const json_t *table);

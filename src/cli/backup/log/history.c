@@ -211,6 +211,7 @@ static bool see_table(const struct rf_history_input *input, json_t *batch, json_
     json_t  *periods = list_of(batch, "tables", rf_cli_text(table, "id"));
     json_t  *last = last_of(periods);
     uint64_t now_ms = rf_member_u64(batch, "started_ms");
+    uint64_t known_ms = rf_member_u64(table, "known_since_ms");
     bool     is_excluded = !rf_selection_has(input->options, table);
     json_t  *period = json_pack("{sssIsbsb}", "name", rf_cli_text(table, "name"), "write_quorum",
                                 (json_int_t)rf_member_u64(table, "write_quorum"), "local",
@@ -224,7 +225,8 @@ static bool see_table(const struct rf_history_input *input, json_t *batch, json_
     return json_array_append_new(periods, period) == 0 &&
            rf_member_set(period, "from_ms",
                          is_excluded ? unread_since_ms(batch) : previous_ms(input)) &&
-           rf_member_set(period, "first_seen_ms", now_ms) &&
+           rf_member_set(period, "first_seen_ms",
+                         last == NULL && known_ms != 0 && known_ms < now_ms ? known_ms : now_ms) &&
            rf_member_set(period, "seen_ms", now_ms);
 }
 
@@ -244,13 +246,20 @@ static bool see_tables(const struct rf_history_input *input, json_t *batch)
     return good;
 }
 
-/* Consecutive batches share one entry, or a table that is always written this way would get one for each batch. */
+static bool is_late(const json_t *batch, uint64_t from_ms, uint64_t oldest_ms)
+{
+    return oldest_ms + rf_member_u64(batch, "margin_ms") < from_ms;
+}
+
+/* Consecutive batches with timestamps that are more than a margin late share one entry, because every backup between them is affected anyway. */
 bool rf_history_note_backdated(json_t *batch, const char *table_id, uint64_t from_ms,
                                uint64_t to_ms, uint64_t oldest_ms)
 {
     json_t *entries = list_of(batch, "backdated", table_id);
     json_t *last = last_of(entries);
-    if (last == NULL || rf_member_u64(last, "to_ms") < from_ms) {
+    if (last == NULL || rf_member_u64(last, "to_ms") < from_ms ||
+        !is_late(batch, from_ms, oldest_ms) ||
+        !is_late(batch, rf_member_u64(last, "from_ms"), rf_member_u64(last, "oldest_ms"))) {
         last = json_object();
         if (json_array_append_new(entries, last) != 0) {
             return false;

@@ -28,7 +28,8 @@ const struct rf_batch_name *rf_intervals_last_batch(const struct rf_archive *arc
 
 bool rf_intervals_each_limit(struct rf_worker *worker, struct rf_archive *archive,
                              const json_t *manifest, const json_t *tables,
-                             const struct rf_batch_name *name, rf_limit_fn *take, void *user)
+                             const struct rf_batch_name *name, enum rf_rules rules,
+                             rf_limit_fn *take, void *user)
 {
     struct rf_limit    common = {.until_ms = UINT64_MAX};
     struct rf_coverage coverage;
@@ -42,7 +43,7 @@ bool rf_intervals_each_limit(struct rf_worker *worker, struct rf_archive *archiv
     for (size_t t = 0; good && t < json_array_size(tables); t++) {
         struct rf_limit limit = common;
         if (batch != NULL) {
-            rf_coverage_limit(&coverage, json_array_get(tables, t), false, &limit);
+            rf_coverage_limit(&coverage, json_array_get(tables, t), rules, &limit);
         }
         good = take(user, json_array_get(tables, t), &limit);
     }
@@ -65,8 +66,10 @@ bool rf_intervals_limit(struct rf_worker *worker, struct rf_archive *archive,
                         const struct rf_batch_name *batch, struct rf_limit *ret_limit)
 {
     *ret_limit = (struct rf_limit){.until_ms = UINT64_MAX};
-    return rf_intervals_each_limit(worker, archive, manifest, tables, batch, take_lowest,
-                                   ret_limit);
+    return rf_intervals_each_limit(worker, archive, manifest, tables, batch,
+                                   worker->pool->options->table == NULL ? RF_STRICT_FOR_ALL
+                                                                        : RF_STRICT,
+                                   take_lowest, ret_limit);
 }
 
 /* ---- For `backup ls` ------------------------------------------------------------------------ */
@@ -104,7 +107,7 @@ json_t *rf_intervals_of_backup(struct rf_worker *worker, struct rf_archive *arch
 {
     struct grouping grouping = {rf_member_u64(manifest, "ended_ms"), json_array()};
     if (!rf_intervals_each_limit(worker, archive, manifest, json_object_get(catalog, "tables"),
-                                 NULL, take_into_group, &grouping)) {
+                                 NULL, RF_STRICT, take_into_group, &grouping)) {
         json_decref(grouping.groups);
         return NULL;
     }

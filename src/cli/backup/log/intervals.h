@@ -15,8 +15,9 @@ typedef bool rf_limit_fn(void *user, const json_t *table, const struct rf_limit 
  * @param name the batch; NULL: the newest one that continues the backup */
 bool rf_intervals_each_limit(struct rf_worker *worker, struct rf_archive *archive,
                              const json_t *manifest, const json_t *tables,
-                             const struct rf_batch_name *name, rf_limit_fn *take, void *user);
-/* Finds the lowest of those limits. */
+                             const struct rf_batch_name *name, enum rf_rules rules,
+                             rf_limit_fn *take, void *user);
+/* Finds the lowest of those limits, for a restore. */
 bool rf_intervals_limit(struct rf_worker *worker, struct rf_archive *archive,
                         const json_t *manifest, const json_t *tables,
                         const struct rf_batch_name *batch, struct rf_limit *ret_limit);

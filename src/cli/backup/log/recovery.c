@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "cli/backup/choice.h"
-#include "cli/backup/log/history.h"
+#include "cli/backup/log/contents.h"
 #include "cli/backup/log/intervals.h"
 
 #define INTERVALS_SHOWN 8u
@@ -164,6 +164,10 @@ static bool choose_backup(struct search *search, const struct rf_restoring *inte
     if (!rf_restore_plan_use(worker, search->plan, manifest)) {
         return false;
     }
+    if (json_array_size(search->plan->tables) == 0) {
+        return RF_FAIL(&worker->error, RF_NOT_FOUND, "the backup %s has no table",
+                       rf_cli_text(manifest, "name"));
+    }
     if (rf_member_u64(manifest, "ended_ms") > search->until_ms) {
         rf_err_set(&worker->error, RF_CONFLICT, "the backup %s ended after that time",
                    rf_cli_text(manifest, "name"));
@@ -192,10 +196,13 @@ static bool find_last_batch(const struct search *search, const struct rf_batch_n
         if (name->reach_ms > rf_backup_log_start_ms(search->plan->manifest)) {
             continue;
         }
-        if (!find_limit(search, search->plan->manifest, search->plan->tables, name, &limit)) {
+        bool is_loaded =
+            find_limit(search, search->plan->manifest, search->plan->tables, name, &limit);
+        if (!is_loaded && search->worker->error.rc !=
+                              RF_CORRUPT) { /* a later run may have bypassed a corrupt one */
             return false;
         }
-        if (limit.until_ms >= search->until_ms) {
+        if (is_loaded && limit.until_ms >= search->until_ms) {
             break;
         }
     }
@@ -211,9 +218,10 @@ static bool degrade(const struct search *search, const struct rf_limit *strict)
     json_t            *batch = load_batch(search, search->recovery->last);
     bool good = batch != NULL && (rf_coverage_init(&coverage, search->plan->manifest, batch) ||
                                   RF_FAIL_NO_MEMORY(&search->worker->error));
-    for (size_t t = 0; good && t < json_array_size(search->plan->tables); t++) {
+    for (size_t t = 0; good && !search->plan->whole && t < json_array_size(search->plan->tables);
+         t++) {
         const json_t *table = json_array_get(search->plan->tables, t);
-        rf_coverage_limit(&coverage, table, true, &limit);
+        rf_coverage_limit(&coverage, table, RF_DEGRADED, &limit);
         limit.table = rf_cli_text(table, "name");
         good = limit.until_ms >= search->until_ms;
         if (!good) {
@@ -245,7 +253,8 @@ static void take_latest(struct search *search, const struct rf_limit *limit,
     }
 }
 
-/* @param resumed the last batch of an interrupted restore, or NULL */
+/* Sets the last batch, which stays NULL if the backup itself is the latest state.
+ * @param resumed the last batch of an interrupted restore, or NULL */
 static bool choose_batches(struct search *search, const struct rf_batch_name *resumed)
 {
     struct rf_recovery     *recovery = search->recovery;
@@ -259,6 +268,12 @@ static bool choose_batches(struct search *search, const struct rf_batch_name *re
             ? resumed
             : rf_archive_newest(&recovery->archive, rf_member_hex(plan->manifest, "cluster_id"),
                                 UINT64_MAX);
+    if (search->until_ms == UINT64_MAX && limit.reason[0] == 0 &&
+        limit.until_ms < rf_member_u64(plan->manifest, "ended_ms")) {
+        rf_notice("the backup is newer than the log archive, so it is restored as it is");
+        recovery->last = NULL;
+        return true;
+    }
     if (search->until_ms == UINT64_MAX) {
         take_latest(search, &limit, recovery->last);
     }
@@ -281,148 +296,6 @@ static bool choose_batches(struct search *search, const struct rf_batch_name *re
     return resumed != NULL ||
            find_last_batch(search,
                            rf_intervals_last_batch(&recovery->archive, plan->manifest, &limit));
-}
-
-/* ---- The rows ------------------------------------------------------------------------------- */
-
-/* Notes the tables that have rows from before the time, for check_new_tables. */
-static bool note_written(const struct search *search, const json_t *batch, json_t *written)
-{
-    const char *id = NULL;
-    json_t     *objects = NULL;
-    bool        good = true;
-    json_object_foreach (json_object_get(batch, "rows"), id, objects) {
-        for (size_t i = 0; good && i < json_array_size(objects); i++) {
-            good = rf_member_u64(json_array_get(objects, i), "oldest_ms") > search->until_ms ||
-                   json_object_set_new(written, id, json_true()) == 0;
-        }
-    }
-    return good;
-}
-
-static bool add_batch(const struct search *search, const json_t *batch, json_t *written)
-{
-    bool good = note_written(search, batch, written);
-    for (size_t t = 0; good && t < json_array_size(search->plan->tables); t++) {
-        const char *id = rf_cli_text(json_array_get(search->plan->tables, t), "id");
-        good = rf_log_replay_add(&search->recovery->replays[t],
-                                 json_object_get(json_object_get(batch, "rows"), id));
-    }
-    return good || RF_FAIL_NO_MEMORY(&search->worker->error);
-}
-
-/* Follows the predecessors back to the backup's floor. Only a degraded restore gets past a missing batch. */
-static bool collect_objects(const struct search *search, json_t *written)
-{
-    struct rf_recovery *recovery = search->recovery;
-    uint64_t            start_ms = rf_backup_log_start_ms(search->plan->manifest);
-    bool                good = true;
-    for (const struct rf_batch_name *name = recovery->last; good && name != NULL;) {
-        json_t *batch = load_batch(search, name);
-        good = batch != NULL && add_batch(search, batch, written);
-        json_decref(batch);
-        const struct rf_batch_name *previous =
-            rf_archive_find(&recovery->archive, name->cluster, name->previous);
-        if (rf_batch_ms(name->id) <= start_ms || name->previous == 0) {
-            break;
-        }
-        good = good && (previous != NULL || recovery->is_degraded ||
-                        RF_FAIL(&search->worker->error, RF_NOT_FOUND,
-                                "a batch of the log archive has vanished"));
-        name = previous != NULL ? previous : rf_archive_before(&recovery->archive, name);
-    }
-    return good;
-}
-
-static bool make_replays(const struct search *search, const json_t *batch)
-{
-    const json_t *tables = search->plan->tables;
-    search->recovery->replays = RF_NEW_ARRAY(struct rf_log_replay, json_array_size(tables) + 1);
-    for (size_t t = 0; search->recovery->replays != NULL && t < json_array_size(tables); t++) {
-        const json_t *table = json_array_get(tables, t);
-        const json_t *last = rf_history_table(batch, rf_cli_text(table, "id"));
-        bool          is_degraded = search->recovery->is_degraded;
-        bool          is_local = rf_cli_is_true(table, "local") || rf_cli_is_true(last, "local");
-        search->recovery->replays[t] = (struct rf_log_replay){
-            .floor_ms = is_degraded && is_local ? 0 : rf_backup_floor_ms(search->plan->manifest),
-            .until_ms = search->until_ms,
-            .takes_backdated = is_degraded};
-    }
-    return search->recovery->replays != NULL || RF_FAIL_NO_MEMORY(&search->worker->error);
-}
-
-/* ---- Tables that were created or dropped ---------------------------------------------------- */
-
-static bool has_id(const json_t *tables, const char *id)
-{
-    bool has = false;
-    for (size_t t = 0; !has && t < json_array_size(tables); t++) {
-        has = rf_cli_is(json_array_get(tables, t), "id", id);
-    }
-    return has;
-}
-
-/* A restore of all tables is incomplete if a table that is younger than the backup existed at the time. */
-static bool check_new_tables(const struct search *search, const json_t *batch,
-                             const json_t *written)
-{
-    const char *id = NULL;
-    json_t     *periods = NULL;
-    json_object_foreach (json_object_get(batch, "tables"), id, periods) {
-        const json_t *last = rf_history_table(batch, id);
-        const char   *name = rf_cli_text(last, "name");
-        bool          existed =
-            (json_object_get(written, id) != NULL ||
-             rf_member_u64(json_array_get(periods, 0), "first_seen_ms") <= search->until_ms) &&
-            (json_object_get(last, "to_ms") == NULL ||
-             rf_member_u64(last, "to_ms") > search->until_ms) &&
-            rf_member_u64(last, "seen_ms") > rf_member_u64(search->plan->manifest, "ended_ms");
-        if (!existed || has_id(search->plan->tables, id) ||
-            rf_find_named(json_object_get(search->plan->catalog, "left_out"), name) != NULL) {
-            continue;
-        }
-        if (!search->options->degraded) {
-            return RF_FAIL(
-                &search->worker->error, RF_CONFLICT,
-                "the table %s was created after the backup, and cannot be recovered. Nothing was "
-                "changed. --degraded restores the other tables without it",
-                name);
-        }
-        rf_notice("warning: the table %s was created after the backup, and is not restored", name);
-    }
-    return true;
-}
-
-static bool tell_of_drops(const struct search *search, const json_t *batch)
-{
-    struct rf_coverage coverage;
-    if (!rf_coverage_init(&coverage, search->plan->manifest, batch)) {
-        return RF_FAIL_NO_MEMORY(&search->worker->error);
-    }
-    for (size_t t = 0; t < json_array_size(search->plan->tables); t++) {
-        const json_t *table = json_array_get(search->plan->tables, t);
-        const json_t *last = rf_history_table(batch, rf_cli_text(table, "id"));
-        if (last == NULL || json_object_get(last, "to_ms") != NULL) {
-            rf_notice(
-                "the table %s was dropped after the backup, and is recovered at most until its drop%s",
-                rf_cli_text(table, "name"),
-                rf_coverage_namesake(&coverage, table) == NULL
-                    ? ""
-                    : ". A new table has its name, and none of that table's items is restored");
-        }
-    }
-    return true;
-}
-
-static bool collect(const struct search *search)
-{
-    json_t *batch = load_batch(search, search->recovery->last), *written = json_object();
-    bool good = batch != NULL && make_replays(search, batch) && collect_objects(search, written) &&
-                (!search->plan->whole || check_new_tables(search, batch, written)) &&
-                tell_of_drops(search, batch);
-    json_decref(batch);
-    json_decref(written);
-    return good;
 }
 
 /* ---- The time ------------------------------------------------------------------------------- */
@@ -472,8 +345,12 @@ bool rf_recovery_choose(struct rf_worker *worker, struct rf_restore_plan *plan,
             ? rf_archive_find(&plan->recovery.archive, rf_member_hex(plan->manifest, "cluster_id"),
                               strtoull(interrupted->batch, NULL, 16))
             : NULL;
-    bool good =
-        choose_batches(&search, resumed) && (is_known || check_time(&search)) && collect(&search);
+    if (!choose_batches(&search, resumed)) {
+        return false;
+    }
+    if (plan->recovery.last == NULL) {
+        return true;
+    }
     plan->recovery.until_ms = search.until_ms;
-    return good;
+    return (is_known || check_time(&search)) && rf_recovery_find_contents(worker, plan);
 }

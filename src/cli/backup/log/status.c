@@ -68,7 +68,7 @@ static bool examine_backups(struct rf_worker *worker, const struct rf_log_run *r
             json_t *catalog = rf_catalog_load(&worker->repository, manifest, &worker->error);
             good = catalog != NULL && rf_intervals_each_limit(worker, &status->archive, manifest,
                                                               json_object_get(catalog, "tables"),
-                                                              NULL, take_limit, status);
+                                                              NULL, RF_STRICT, take_limit, status);
             goes_on = wants_older(status, catalog);
             json_decref(catalog);
         }
@@ -158,11 +158,12 @@ static bool conclude(struct rf_worker *worker, const struct rf_log_run *run,
                          "nothing can be recovered without a backup: run `ringfort backup create`")
                : RF_FAIL(
                      &worker->error, RF_CONFLICT,
-                     "the table %s cannot be recovered to the present: %s. %s",
+                     "the table %s cannot be recovered to the present: %s. %s a new backup in %llu minutes or later, so that the times after it are recoverable",
                      rf_cli_text(worst, "name"), rf_cli_text(worst, "reason"),
                      json_object_size(run->unread) != 0
-                         ? "Bring the nodes back and run this again, or replace them and take a new backup"
-                         : "Take a new backup, so that later times are recoverable");
+                         ? "Bring the nodes back and run this again. Or replace them, run this again, and take"
+                         : "Take",
+                     (unsigned long long)(rf_member_u64(run->inventory, "margin_ms") / 60000 + 1));
 }
 
 bool rf_log_report(struct rf_worker *worker, const struct rf_log_run *run)

@@ -16,9 +16,18 @@
 static const struct {
     const char *before_zone, *after_zone;
 } formats[] = {
-    {"%Y-%m-%dT%H:%M:%S", ""},    {"%Y-%m-%d %H:%M:%S", ""},   {"%Y-%m-%dT%H:%M", ""},
-    {"%Y-%m-%d %H:%M", ""},       {"%4Y%2m%2dT%2H%2M%2S", ""}, {"%a, %d %b %Y %H:%M:%S", ""},
+    {"%Y-%m-%dT%H:%M:%S", ""},
+    {"%Y-%m-%d %H:%M:%S", ""},
+    {"%Y-%m-%dT%H:%M", ""},
+    {"%Y-%m-%d %H:%M", ""},
+    {"%4Y%2m%2dT%2H%2M%2S", ""},
+    {"%a, %d %b %Y %H:%M:%S", ""},
+    /* The output of `date` in the English locales. */
+    {"%a %b %d %I:%M:%S %p", " %Y"},
+    {"%a %d %b %Y %I:%M:%S %p", ""},
     {"%a %b %d %H:%M:%S", " %Y"},
+    {"%a %d %b %H:%M:%S", " %Y"},
+    {"%a %d %b %Y %H:%M:%S", ""},
 };
 
 static const char *skip_spaces(const char *text)
@@ -66,7 +75,7 @@ static const char *finish(const char *text, const char *after_zone, struct tm da
 {
     long east_s = 0;
     int  weekday = date.tm_wday;
-    text = skip_spaces(take_fraction(text, ret_ms));
+    text = skip_spaces(text);
     if (*text == 0) {
         return "it has no time zone, so it is ambiguous. Add Z for UTC, or an offset such as +01:00";
     }
@@ -95,7 +104,9 @@ static const char *parse_date(const char *given, uint64_t *ret_ms)
         struct tm   date = {0};
         const char *rest = strptime(text, formats[i].before_zone, &date);
         if (rest != NULL) {
-            return finish(rest, formats[i].after_zone, date, ret_ms);
+            bool has_seconds = formats[i].before_zone[strlen(formats[i].before_zone) - 1] == 'S';
+            return finish(has_seconds ? take_fraction(rest, ret_ms) : rest, formats[i].after_zone,
+                          date, ret_ms);
         }
     }
     struct tm part;

@@ -100,27 +100,44 @@ static uint64_t hash_of(uint64_t id)
     return rf_hash64(rf_slice(&id, sizeof(id)), 0);
 }
 
-/* Returns the time from which a cluster's log is needed. With --keep-log that is the floor of the last backup before the period, and without any backup
+/* Removes the backup's tables from `lacking`. Returns true if it had one of them. */
+static bool fills_lack(const json_t *backup, json_t *lacking)
+{
+    const json_t *tables = json_object_get(backup, "table_names");
+    bool          fills = false;
+    for (size_t t = 0; t < json_array_size(tables); t++) {
+        fills =
+            json_object_del(lacking, json_string_value(json_array_get(tables, t))) == 0 || fills;
+    }
+    return fills;
+}
+
+/* Returns the time from which a cluster's log is needed. With --keep-log, each table needs only its last backup before the period. Without any backup
  * it is a week ago, for a first backup that is still to come. */
 static uint64_t needed_since_ms(const struct rf_backup_options *options, const json_t *backups,
                                 const json_t *held, uint64_t cluster)
 {
     uint64_t now_ms = rf_clock_now().wall_ms, since_ms = UINT64_MAX;
-    bool     has_base = false;
+    json_t  *lacking = NULL; /* the tables that the last backup before the period has left out */
     for (size_t i = json_array_size(backups); i-- > 0;) {
         const json_t *backup = json_array_get(backups, i);
         uint64_t      ended_ms = rf_member_u64(backup, "ended_ms");
-        if (rf_member_hex(backup, "cluster_id") != cluster || !rf_backup_has_floor(backup) ||
-            (has_base && ended_ms != 0 &&
-             json_object_get(held, rf_cli_text(backup, "name")) == NULL)) {
+        if (rf_member_hex(backup, "cluster_id") != cluster || !rf_backup_has_floor(backup)) {
             continue;
         }
-        since_ms =
-            rf_backup_log_start_ms(backup) < since_ms ? rf_backup_log_start_ms(backup) : since_ms;
-        has_base = has_base || (options->keep_log_ms != RF_NOT_GIVEN && ended_ms != 0 &&
-                                ended_ms + (uint64_t)options->keep_log_ms <= now_ms &&
-                                !rf_is_degraded(backup) && !rf_cli_is_true(backup, "selected"));
+        bool is_old = options->keep_log_ms != RF_NOT_GIVEN && ended_ms != 0 &&
+                      ended_ms + (uint64_t)options->keep_log_ms <= now_ms;
+        bool is_needed = !is_old || lacking == NULL ||
+                         (!rf_is_degraded(backup) && fills_lack(backup, lacking)) ||
+                         json_object_get(held, rf_cli_text(backup, "name")) != NULL;
+        if (is_old && lacking == NULL && !rf_is_degraded(backup)) {
+            lacking = json_copy(json_object_get(backup, "left_out"));
+        }
+        if (is_needed && rf_backup_log_start_ms(backup) < since_ms) {
+            since_ms = rf_backup_log_start_ms(backup);
+        }
     }
+    json_decref(lacking);
     return since_ms != UINT64_MAX ? since_ms : now_ms - RF_ABANDONED_MS;
 }
 

@@ -13,7 +13,8 @@ struct rf_log_pruned {
 };
 
 /* Deletes the batches that no retained backup needs, and the objects of runs that have failed.
- * @param backups the manifests and checkpoints that stay, oldest first
+ * @param backups the manifests and checkpoints that stay, oldest first. A manifest also has the list "table_names", and the object "left_out" with a member
+ * for each other table
  * @param held has a member for each backup that an unfinished restore is reading */
 bool rf_log_prune(struct rf_worker *worker, const json_t *backups, const json_t *held,
                   struct rf_log_pruned *ret_pruned);
