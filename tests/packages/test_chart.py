@@ -161,7 +161,8 @@ def test_chart_archives_the_log():
     job, backup = objects(*BACKUP, *words)["CronJob", "ringfort-backup-log"]["spec"], backup_pod(*words)["spec"]
     pod = job["jobTemplate"]["spec"]["template"]["spec"]
     assert (job["schedule"], job["concurrencyPolicy"]) == ("*/5 * * * *", "Forbid") and "initContainers" not in pod and pod["volumes"] == backup["volumes"]
-    assert pod["containers"] == [{**backup["initContainers"][1], "name": "log", "command": "ringfort backup log --to s3://backups/prod --exclude cache".split()}]
+    command = "ringfort backup log --to s3://backups/prod --exclude cache"
+    assert pod["containers"] == [{**backup["initContainers"][1], "name": "log", "command": command.split()}]
     assert backup["containers"][0]["command"][-2:] == ["--keep-log", "3d"]
     assert "needs backup.enabled" in render(*VALUES, "--set", "backup.log.enabled=true", code=1)
 

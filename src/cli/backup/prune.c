@@ -300,12 +300,12 @@ static void report(const struct pruning *pruning)
     const struct rf_backup_options *options = pruning->worker->pool->options;
     char                            size[32];
     uint64_t                        bytes = pruning->bytes + pruning->log.bytes;
+    uint64_t                        n_objects = pruning->n_objects + pruning->log.n_objects;
     if (pruning->worker->pool->cli->json) {
-        (void)rf_cli_print_json(
-            json_pack("{sOsOsIsIsIsb}", "removed", pruning->removed, "kept", pruning->kept,
-                      "log_batches", (json_int_t)pruning->log.n_batches, "objects",
-                      (json_int_t)(pruning->n_objects + pruning->log.n_objects), "freed_bytes",
-                      (json_int_t)bytes, "dry_run", options->dry_run));
+        (void)rf_cli_print_json(json_pack(
+            "{sOsOsIsIsIsb}", "removed", pruning->removed, "kept", pruning->kept, "log_batches",
+            (json_int_t)pruning->log.n_batches, "objects", (json_int_t)n_objects, "freed_bytes",
+            (json_int_t)bytes, "dry_run", options->dry_run));
         return;
     }
     for (size_t i = 0; i < json_array_size(pruning->removed); i++) {
