@@ -288,7 +288,8 @@ static struct rf_map convert(struct rf_buf *bytes)
     assert_rc_ok(rf_map_convert(bytes, 77));
     assert_rc_ok(rf_map_decode(rf_buf_slice(bytes), &map));
     assert_true(map.epoch == 1 && map.features == (RF_BASE_FEATURES | RF_FEATURE_RESTORED_FROM |
-                                                   RF_FEATURE_TOKEN_ROTATION | RF_FEATURE_INDEXES));
+                                                   RF_FEATURE_TOKEN_ROTATION | RF_FEATURE_INDEXES |
+                                                   RF_FEATURE_RESTORE_UNTIL));
     rf_buf_clear(bytes);
     return map;
 }
