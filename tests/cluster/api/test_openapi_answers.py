@@ -91,6 +91,7 @@ def the_other_calls(probe):
         ask(f"GET {ADMIN}/{kind}/{job}")
         ask(f"DELETE {ADMIN}/{kind}/{job}")
     ask(f"GET {ADMIN}/tables/carts/rows")
+    ask(f"GET {ADMIN}/log")
     probe.node.request("PUT", f"{ADMIN}/tables/indexed", data="version: 1\ntable: indexed\nindexes: {by_total: /total}\n").raise_for_status()
     assert ask(f"GET {ADMIN}/tables/indexed/indexes").json()["indexes"]
     for key in "ab":

@@ -94,7 +94,7 @@ def test_examples_of_administration(shared, document):
     assert snapshot.status_code == 200, snapshot.text
     seen = 0
     for path, methods in document["paths"].items():
-        if path.startswith("/admin/v1/") and "get" in methods and "{id}" not in path and not path.endswith(("/events", "/rows")):
+        if path.startswith("/admin/v1/") and "get" in methods and "{id}" not in path and not path.endswith(("/events", "/rows", "/log")):
             name = "default" if "/tables/" in path else "n1" if "/nodes/" in path else "example"
             answer = node.request("GET", path.replace("{name}", name), params={"locate": "key=k", "can-stop": "nodes=n1,n2"}.get(path.rpartition("/")[2]))
             assert answer.status_code == 200, (path, answer.text)

@@ -386,8 +386,10 @@ def test_monitoring_agrees_with_clients(name, tmp_path):
                     return verdict == "unavailable" and case.cause in problems
                 failing = problems.get("requests_fail" if case.is_outage else "requests_rejected", {})
                 expected = ("unavailable", "critical") if case.is_outage else ("degraded" if case.cause else "healthy", "warning")
+                # The advice names the most frequent error. On a slow machine, timeouts can outnumber the rejections of an open circuit.
+                codes = case.code, str(clients.codes.copy().most_common(1)[0][0])
                 return ((verdict, failing.get("severity")) == expected and
-                        failing["nodes"] == ["n1"] and case.code in failing["advice"] and problems.keys() >= {case.cause} - {""})
+                        failing["nodes"] == ["n1"] and any(code in failing["advice"] for code in codes) and problems.keys() >= {case.cause} - {""})
             until(is_in_health, lambda: f"health agrees with {clients.codes}: {health(observer)}")
             until(lambda: not case.is_member or all(failures_in_console(observer)), lambda: f"the console counts: {failures_in_console(observer)}")
             wanted = {"RingfortClientErrors" * case.is_scraped, case.alert, "RingfortRequestsFail" * case.is_outage} - {""}

@@ -38,7 +38,11 @@ def prometheus(tmp_path_factory, text_files):
             cluster.add("--region", "us")
         make_table(cluster, "orders", replication("main", main=3, us=2), "indexes: {by_total: /total}")
         backup("create", "--to", home / "repository", "--metrics-file", text_files[0] / "backup.txt", cluster=cluster)
-        job = f"  - {{job_name: node, scrape_interval: 2s, metrics_path: /backup.txt, static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]}}\n"
+        backup("log", "--to", home / "repository", "--metrics-file", text_files[0] / "log.txt", cluster=cluster)
+        targets = f"static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]"
+        job = "".join(f"  - {{job_name: {name}, scrape_interval: 2s, metrics_path: /{file}.txt, {targets}}}
+"
+                      for name, file in (("node", "backup"), ("archive", "log")))
         with scraped(cluster, home, job) as one:
             yield one
 
