@@ -42,7 +42,8 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         status; health; slow; hints; ring; ring locate k; ring plan; log level info; clock accept
         flush; compaction start; compaction ls; repair pause; repair resume; repair start; repair status; repair history; snapshot create t --name s
         snapshot ls; storage verify {data}/snapshots/s; storage restore {data}/snapshots/s --data-dir restored; storage dump restored/identity; snapshot rm s
-        backup create --to b; backup ls --from b; backup verify --from b; backup restore --from b --table t --as u; backup prune --from b --keep 1d
+        backup create --to b; backup log --to b; backup ls --from b; backup verify --from b
+        backup restore --from b --table t --as u; backup prune --from b --keep 1d
         incr n --table t; patch n [] --table t; touch n --ttl 1h --table t
         del k --table t; table drop t; plugin ls; plugin reload conflict-lww; plugin new conflict mine; plugin info '{PLUGINS}/compaction-stl.so'
         plugin check '{PLUGINS}/conflict-siblings.so' --cases 5; dev env; dev cert role app; dev add; cluster status; cluster leave n4; cluster plan
@@ -52,7 +53,7 @@ def test_every_command_prints_one_json_value(site, env, tmp_path):
         init c n1=a; cert ls; get none; get; table apply none.yaml; table show none; config check none.yaml; storage verify none; plugin info none.so
         role activate none
         plugin check none.so; plugin enable none; compaction cancel 99; cluster join n9; cluster remove n9; cluster replace n9; cluster commit
-        backup create; backup ls --from none; backup verify --from b --name none; backup restore --from b --table u; backup prune --from b
+        backup create; backup log; backup ls --from none; backup verify --from b --name none; backup restore --from b --table u; backup prune --from b
         cluster recover n9; snapshot rm a/b; dev up; dev; dev replace n9; dev down --dir none; drain --url https://127.0.0.1:1; events --url https://127.0.0.1:1"""
     tried = []
     for lines, succeeds in ((good, True), (bad, False)):

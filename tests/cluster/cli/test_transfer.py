@@ -71,7 +71,8 @@ def proxy(cluster, change):
 def test_several_urls(site):
     """The next node gets a request when one cannot be reached. A command that concerns one node refuses to choose."""
     urls = [NOBODY, site.nodes[1].url]
-    assert "trying 127.0.0.1" in run(site, "put", "k", "v", urls=urls).stderr
+    # A command that stalls may send its hedged request before it sees the refusal, and then has nothing to report.
+    until(lambda: "trying 127.0.0.1" in run(site, "put", "k", "v", urls=urls).stderr, "the failover is reported")
     assert run(site, "get", "k", "--strong", "--url", NOBODY, "--url", urls[1], urls=[NOBODY]).stdout == "v\n"
     run(site, "del", "k", "--if-match", "*", urls=urls)
     run(site, "role", "set", "any", "default", "--allow", "read", urls=urls)

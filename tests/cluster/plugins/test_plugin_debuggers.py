@@ -183,7 +183,8 @@ def test_perf_has_symbols(kind, in_helper, world, tmp_path):
         recording.result()
     report = run("perf", "report", "-i", "perf.data", "--stdio", "--symfs", "symbols", cwd=tmp_path)
     assert re.search(rf"memfd:probed .*\[\.\] {probe}\b", report), report
-    assert kind == "hook" or in_helper or re.search(r"ringfortd +\[\.\] rf_", report), "the program has lost its symbols"
+    # On a processor without protection keys, every policy runs in a helper.
+    assert kind == "hook" or pid != node.pid or re.search(r"ringfortd +\[\.\] rf_", report), "the program has lost its symbols"
 
 
 @pytest.mark.needs("gdb", "perf")
