@@ -40,8 +40,7 @@ def prometheus(tmp_path_factory, text_files):
         backup("create", "--to", home / "repository", "--metrics-file", text_files[0] / "backup.txt", cluster=cluster)
         backup("log", "--to", home / "repository", "--metrics-file", text_files[0] / "log.txt", cluster=cluster)
         targets = f"static_configs: [{{targets: ['127.0.0.1:{text_files[1]}']}}]"
-        job = "".join(f"  - {{job_name: {name}, scrape_interval: 2s, metrics_path: /{file}.txt, {targets}}}
-"
+        job = "".join(f"  - {{job_name: {name}, scrape_interval: 2s, metrics_path: /{file}.txt, {targets}}}\n"
                       for name, file in (("node", "backup"), ("archive", "log")))
         with scraped(cluster, home, job) as one:
             yield one
