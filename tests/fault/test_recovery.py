@@ -237,6 +237,23 @@ def test_an_interrupted_restore_keeps_its_tombstones(tmp_path, purges):
         assert stored_rows(node, "copy") == rows
 
 
+@pytest.mark.large
+def test_a_long_run_writes_several_batches(tmp_path):
+    """A batch ends after a minute. The first one has not reached the end of the log, so it alone recovers no later time."""
+    with Cluster(1) as cluster:
+        node, repository = cluster.nodes[0], Repository(cluster, tmp_path)
+        repository.create()
+        write(node, "default", {f"k{i}": os.urandom(10_000) for i in range(800)})
+        rows, when = stored_rows(node, "default"), moment()
+        repository.log("--bandwidth", "100KB/s")
+        _, second = repository.batches()
+        assert stored_rows(node, repository.restore("default", when)) == rows
+        second.unlink()
+        assert "could not be read" in repository.refusal("default", when)
+        repository.log()
+        assert stored_rows(node, repository.restore("default", when)) == rows
+
+
 def kill_at_random(rng, line, seconds):
     """Runs the command until it ends by itself. Each attempt is killed at a random point, later than the last ones."""
     for attempt in range(1, 100):
