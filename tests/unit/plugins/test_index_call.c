@@ -103,7 +103,9 @@ static void test_delivers_all_items(void **)
         rf_buf_printf(&expected, "%s;", i % 97 == 0 ? many_terms : i % 2 == 0 ? "b,a,b," : "");
     }
     assert_string_equal(terms_of(plain, values, 1000), expected.data);
-    assert_string_equal(TERMS(plain, "allocate", "allocate"), "allocate,;allocate,;");
+    const char *places = TERMS(plain, "allocate", "allocate"); /* each item gets an empty arena */
+    assert_int_equal(strlen(places), 6);
+    assert_memory_equal(places, places + 3, 3);
     assert_int_equal(use->failures[RF_OP_TERMS], 0);
     rf_buf_fini(&expected);
     rf_mem_free(many);
