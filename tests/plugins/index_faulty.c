@@ -37,10 +37,12 @@ static int32_t terms(const struct rf_index_in *in, struct rf_index_out *out)
 {
     int64_t         fault = ((const struct options *)in->options)->fault;
     struct rf_bytes value = in->value;
-    /* Two of these do not fit into the arena, so it must be emptied between items. */
-    if (is(value, "allocate")) { /* the term shows where in the arena a small block lies */
-        uint8_t place = (uint8_t)('a' + (uintptr_t)rf_alloc(in->arena, 1, 64) / 16 % 23);
-        return rf_term(out, &place, 1);
+    /* The term is a letter that depends on the block's address. Items get the same one if the arena is emptied between them. */
+    if (is(value, "allocate")) {
+        void   *block = rf_alloc(in->arena, 1, 64);
+        uint8_t place = (uint8_t)('a' + (uintptr_t)block / 16 % 23);
+        return block == NULL ? rf_fail(&out->error, RF_FAILED, "the arena is full")
+                             : rf_term(out, &place, 1);
     }
     for (volatile uint64_t i = 0; fault == QUADRATIC && i < value.size * value.size / 64;
          i = i + 1) {
