@@ -13,7 +13,8 @@ if [ ! -e "$place/built" ]; then
     echo "== building $commit ($place/build.log)" >&2
     mkdir -p "$place"
     git archive "$commit" | tar -x -C "$place"
-    (cd "$place" && cmake --preset release --compile-no-warning-as-error && cmake --build --preset release) >"$place/build.log" 2>&1 ||
+    # Newer compilers have more warnings, and the first release always builds with -Werror.
+    (cd "$place" && CFLAGS=-w cmake --preset release && cmake --build --preset release) >"$place/build.log" 2>&1 ||
         { tail -n 40 "$place/build.log" >&2; exit 1; }
     touch "$place/built"
 fi
