@@ -79,7 +79,7 @@ enum rf_store_status {
 
     /* Too many requests; nothing was done. */
     RF_STORE_BUSY = 17,
-    /* The stamp is too far ahead of the replica's clock. */
+    /* The stamp is too far ahead of the replica's clock, or the coordinator of a Paxos round too far behind it. */
     RF_STORE_AHEAD = 18,
     /* Replica and requester have different owners for the table: their layouts differ. */
     RF_STORE_DIFFERS = 19,

@@ -73,6 +73,7 @@ def test_a_clock_that_jumps_ahead_costs_its_node_only(configured, third_is_dead)
     until(lambda: n1.request("GET", "/health/ready").json().get("reason") == "clock_offset", "n1 is not ready")
     assert n1.status()["clock"]["state"] == "off"
     write_all(n2, keys, "n2")
+    assert patch(n2, "counter", COUNT).text == "1", "n1 still votes in Paxos rounds"
     set_clock(n1, 0)
     until(lambda: ready(n1), "n1 is ready with a right clock")
     write_all(n1, keys, "n1")
@@ -217,6 +218,30 @@ def test_far_off_clock_stamps_nothing(configured, offset_ms):
     assert start.wait(60) == 0
     until(lambda: n1.put("key", "2").status_code == 201, "n1 writes with a right clock")
     assert n2.value("key", consistency="strong") == b"2"
+
+
+@pytest.mark.parametrize("both_restart", [False, True])
+def test_a_slow_coordinator_does_not_make_a_retry_count_twice(configured, both_restart):
+    """n3 is dead, and n1 restarts with its clock a day behind. One other clock cannot outvote it, so it coordinates writes.
+    By the right time, the idempotency keys of those writes would have expired already."""
+    cluster = configured()
+    n1, n2, n3 = cluster.nodes
+    assert patch(n2, "other", COUNT).ok
+    n3.kill()
+    n1.kill()
+    n1.configure({"clock.test_offset": f"{-DAY}ms"})
+    if both_restart:  # no other clock confirms that of n2
+        n2.kill()
+        launch(n2)
+    n1.start()
+    until(lambda: n1.put("plain", "v").ok, "n1 writes with n2")
+    request = {"Idempotency-Key": "once"}
+    first = patch(n1, "counter", COUNT, headers=request)
+    n3.start()
+    until(lambda: ready(n2) and patch(n2, "other", COUNT).ok, "n2 coordinates updates")
+    retry = patch(n2, "counter", COUNT, headers=request)
+    assert (retry.status_code, retry.text) == (200, "1"), f"after {first.status_code} {first.text}"
+    assert (first.status_code, first.json()["code"]) == (503, "RF-CLOCK-OFFSET"), first.text
 
 
 def test_operator_accepts_the_clock(configured):

@@ -242,6 +242,9 @@ static enum rf_rc why_few(const struct rf_slot *slot)
     struct rf_counts there = slot->as.keyed.promises;
     for (uint32_t r = 0; r < slot->n; r++) {
         const struct rf_replica *replica = &slot->replicas[r];
+        if (replica->state == RF_REPLICA_FAILED && replica->status == RF_STORE_AHEAD) {
+            return RF_CLOCK_OFFSET;
+        }
         if (replica->state == RF_REPLICA_FAILED && replica->status == RF_STORE_CANNOT_SAY) {
             rf_count(&there, replica);
         }

@@ -91,6 +91,15 @@ static bool is_stamp_refused(const struct rf_shard *shard, const struct rf_messa
            rf_shard_is_ahead(shard, message->row.version.hlc);
 }
 
+/* Is the coordinator's clock further behind than normal skew and the message's delay can explain? Its records would expire too
+ * early, and a retry through another node would not find them (rule 27 in paxos.md). */
+static bool is_agreement_refused(const struct rf_shard *shard, const struct rf_message *message)
+{
+    return is_agreement(message) && rf_shard_expiry_time_ms(shard, shard->now) >
+                                        message->wall_ms + message->budget_ms +
+                                            rf_hlc_lead_max_ms(shard->config.max_ahead_ms);
+}
+
 /* Nodes that have different maps, or place a table in different ways, have different owners for a key (M1). A hint may be
  * kept anywhere, and counts for no quorum when it is delivered: its messages have no layout. */
 static bool is_layout_different(const struct rf_table *table, const struct rf_message *message)
@@ -403,14 +412,13 @@ static bool must_abstain(const struct rf_shard *shard, const struct rf_table *ta
            !(message->kind == RF_MSG_READ && message->mode == RF_READ_EVENTUAL);
 }
 
-/* Refuses the request, and returns true, if the sender has another layout or its stamp is too far ahead of this node's
- * clock. */
+/* Refuses the request, and returns true, if the sender has another layout or its clock is too far from this node's. */
 static bool is_at_odds(struct rf_shard *shard, const struct rf_table *table,
                        const struct rf_message *message)
 {
     bool                 differs = is_layout_different(table, message);
     enum rf_store_status why = differs ? RF_STORE_DIFFERS : RF_STORE_AHEAD;
-    if (!differs && !is_stamp_refused(shard, message)) {
+    if (!differs && !is_stamp_refused(shard, message) && !is_agreement_refused(shard, message)) {
         return false;
     }
     shard->stats.layout_refusals += differs;

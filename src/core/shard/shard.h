@@ -81,7 +81,7 @@ struct rf_shard_stats {
     uint64_t
         restamps_unsure; /* refused, but not stamped again: a read may have shown the first stamp */
     uint64_t versions_ahead; /* writes of keys that had a version from the future (D7) */
-    uint64_t stamps_refused; /* as a replica: first stamps too far ahead of this node's clock */
+    uint64_t stamps_refused; /* as a replica: requests rejected with RF_STORE_AHEAD */
     uint64_t
         rows_too_old; /* as a replica: writes and read repairs that came after tombstone_grace */
     uint64_t hints_too_old; /* as a replica: hints that came after it, and were dropped */

@@ -80,7 +80,7 @@ static const struct metric {
      "Requests that were restarted because of a topology change, or because replicas had a different cluster map.",
      AT(shard.started_again)},
     {"ringfort_stamps_refused_total",
-     "Writes that this replica rejected because their versions were too far ahead of its clock.",
+     "Writes that this replica rejected because their versions, or their coordinator's clock, were too far from its clock.",
      AT(shard.stamps_refused)},
     {"ringfort_rows_too_old_total",
      "Writes and read repairs that this replica rejected "

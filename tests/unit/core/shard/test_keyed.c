@@ -168,6 +168,7 @@ static void promise_ahead(struct bench *bench, uint32_t node, uint8_t key, uint6
     struct rf_event event = {.kind = RF_EV_MESSAGE,
                              .as.message = {.kind = RF_MSG_WRITE,
                                             .mode = RF_WRITE_PREPARE,
+                                            .wall_ms = bench->now.wall_ms,
                                             .from = test_node_id(1),
                                             .link = 2,
                                             .table = TABLE,
