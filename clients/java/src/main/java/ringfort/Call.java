@@ -165,7 +165,10 @@ final class Call {
         }
         long silence = first.connection.silence();
         if (open.size() == 2) {
-            return Moment.NEVER;
+            if (open.get(1).node != first.node || !request.isSafe() || !mayTry()) {
+                return Moment.NEVER;
+            }
+            drop(open.get(1)); // it went to the same node because no other one was known yet
         }
         if (silence < delay) {
             return delay - silence;
