@@ -15,7 +15,8 @@
 #define RF_FEATURE_TOKEN_ROTATION 32768u
 /* Definitions of tables may have `indexes`, and nodes answer RF_MSG_QUERY. */
 #define RF_FEATURE_INDEXES 65536u
-/* The `restoring` setting of a table may have `until`, and the table then takes tombstones and expired rows from the restore. */
+/* The `restoring` setting of a table may have `until`, and the table then takes tombstones and expired rows from the restore. The map
+ * may have format 8, with the tables' creation times. */
 #define RF_FEATURE_RESTORE_UNTIL 131072u
 
 /* Encodes a release as one number, which is greater for later releases. */

@@ -12,6 +12,7 @@
 #include "ring/map_tables.h"
 #include "ring/map_unfilled.h"
 
+#define MAP_FORMAT_CREATED 8u  /* only while a table has a creation time */
 #define MAP_FORMAT_UNFILLED 7u /* only while a table has such owners */
 #define MAP_FORMAT 6u
 #define MAP_FORMAT_PLAIN 5u /* of release 0.1; read only */
@@ -176,8 +177,10 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
         rf_buf_append_slice(buf, rf_map_share_bytes(map->share));
         return;
     }
-    bool has_unfilled = rf_map_n_unfilled(map) != 0;
-    rf_put_u8(buf, has_unfilled ? MAP_FORMAT_UNFILLED : MAP_FORMAT);
+    uint8_t format = rf_map_has_created(map)       ? MAP_FORMAT_CREATED
+                     : rf_map_n_unfilled(map) != 0 ? MAP_FORMAT_UNFILLED
+                                                   : MAP_FORMAT;
+    rf_put_u8(buf, format);
     rf_put_varint(buf, map->epoch);
     rf_put_varint(buf, map->layout);
     rf_put_varint(buf, map->n);
@@ -196,8 +199,11 @@ void rf_map_encode(struct rf_buf *buf, const struct rf_map *map)
     rf_put_u32(buf, map->features);
     rf_put_u64(buf, map->secret);
     rf_map_sources_encode(buf, map);
-    if (has_unfilled) {
+    if (format >= MAP_FORMAT_UNFILLED) {
         rf_map_unfilled_encode(buf, map);
+    }
+    if (format >= MAP_FORMAT_CREATED) {
+        rf_map_created_encode(buf, map);
     }
 }
 
@@ -287,7 +293,7 @@ struct rf_result rf_map_decode_any(struct rf_slice bytes, struct rf_map *ret_map
     uint8_t          format = rf_get_u8(&reader);
     struct rf_map    map = {.epoch = rf_get_varint(&reader), .layout = rf_get_varint(&reader)};
     uint64_t         n = rf_get_varint(&reader);
-    if (reader.bad || format < MAP_FORMAT_PLAIN || format > MAP_FORMAT_UNFILLED || n > RF_MAP_MAX ||
+    if (reader.bad || format < MAP_FORMAT_PLAIN || format > MAP_FORMAT_CREATED || n > RF_MAP_MAX ||
         n > reader.rest.size) {
         return rf_result(RF_CORRUPT);
     }
@@ -317,8 +323,12 @@ struct rf_result rf_map_decode_any(struct rf_slice bytes, struct rf_map *ret_map
         reader.bad =
             reader.bad || (map.features & FIRST_FEATURE) == 0 || (map.features & ~RF_FEATURES) != 0;
     }
-    if (rf_ok(result) && format == MAP_FORMAT_UNFILLED) {
+    if (rf_ok(result) && format >= MAP_FORMAT_UNFILLED) {
         result = rf_map_unfilled_decode(&reader, &map);
+        reader.bad = reader.bad || (format == MAP_FORMAT_UNFILLED && rf_map_n_unfilled(&map) == 0);
+    }
+    if (rf_ok(result) && format >= MAP_FORMAT_CREATED) {
+        rf_map_created_decode(&reader, &map);
     }
     if (rf_ok(result)) {
         result = reader.bad || reader.rest.size != 0 ? rf_result(RF_CORRUPT) : check(&map);

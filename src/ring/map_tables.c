@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/name.h"
+#include "ring/features.h"
 #include "store_api/store_op.h"
 
 #define DEFINED_FORMAT 2u /* of the file; the first one has no number, and ends with the tables */
@@ -115,6 +116,11 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
     return NULL;
 }
 
+void rf_map_note_created(struct rf_map *map, const char *name, uint64_t wall_ms)
+{
+    find(map, name)->created_ms = (map->features & RF_FEATURE_RESTORE_UNTIL) != 0 ? wall_ms : 0;
+}
+
 const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice present,
                            struct rf_slice text)
 {
@@ -197,6 +203,7 @@ const char *rf_map_drop(struct rf_map *map, const char *name)
     table->places = 0;
     table->next_places = 0;
     table->file_ms = 0;
+    table->created_ms = 0;
     map->epoch++;
     /* Its ranges may be on their way to other nodes: these begin the step again, without it. */
     map->layout = moving ? map->epoch : map->layout;
@@ -380,6 +387,30 @@ void rf_map_sources_decode(struct rf_reader *reader, struct rf_map *map)
     }
 }
 
+bool rf_map_has_created(const struct rf_map *map)
+{
+    bool has = false;
+    for (uint32_t t = 0; !has && t < map->n_tables; t++) {
+        has = map->tables[t].created_ms != 0;
+    }
+    return has;
+}
+
+void rf_map_created_encode(struct rf_buf *buf, const struct rf_map *map)
+{
+    for (uint32_t t = 0; t < map->n_tables; t++) {
+        rf_put_varint(buf, map->tables[t].created_ms);
+    }
+}
+
+void rf_map_created_decode(struct rf_reader *reader, struct rf_map *map)
+{
+    for (uint32_t t = 0; t < map->n_tables; t++) {
+        map->tables[t].created_ms = rf_get_varint(reader);
+    }
+    reader->bad = reader->bad || !rf_map_has_created(map);
+}
+
 static uint64_t digest_of(const struct rf_map_table *table, uint64_t seed)
 {
     uint64_t places[3] = {table->places, table->next_places, table->file_ms};
@@ -407,7 +438,7 @@ uint64_t rf_map_tables_digest(const struct rf_map *map, uint64_t seed)
 {
     uint64_t digest = seed;
     for (uint32_t t = 0; t < map->n_tables; t++) {
-        digest = digest_of(&map->tables[t], digest);
+        digest = digest_of(&map->tables[t], digest) + map->tables[t].created_ms;
     }
     return digest;
 }

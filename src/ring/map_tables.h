@@ -31,6 +31,9 @@ struct rf_map_table {
     uint64_t file_ms;
     /* Only of a file that a node offers: the features (ring/features.h) of its settings */
     uint32_t needs;
+    /* When `table apply` or a restore created this incarnation, for point-in-time recovery. 0: unknown, or the table was dropped. It is no part of
+     * the definition's digest. */
+    uint64_t created_ms;
     /* ring/map_unfilled.h. It is no part of the definition, nor of its digest */
     struct rf_blob *unfilled;
 };
@@ -72,6 +75,8 @@ const char *rf_map_define(struct rf_map *map, const char *name, struct rf_slice 
 /* Completes a definition that rf_map_define or rf_map_reshape has taken. */
 void rf_map_note_places(struct rf_map *map, const char *name, uint64_t places,
                         uint64_t next_places);
+/* Records when rf_map_define created the table, if the map has the feature for that. */
+void rf_map_note_created(struct rf_map *map, const char *name, uint64_t wall_ms);
 /* The next map, in which a step begins: the table's copies are placed anew, or its quorums change. When the step is done, the table
  * has the definition `text`. @param present its definition until then */
 const char *rf_map_reshape(struct rf_map *map, const char *name, struct rf_slice present,
@@ -102,8 +107,12 @@ void                        rf_map_tables_encode(struct rf_buf *buf, const struc
 /* Sets the tables of `ret_map`, which has none yet. RF_OK, RF_CORRUPT, RF_NO_MEMORY. */
 RF_CHECKED struct rf_result rf_map_tables_decode(struct rf_reader *reader, struct rf_map *ret_map);
 /* Where the tables come from: their file_ms. */
-void     rf_map_sources_encode(struct rf_buf *buf, const struct rf_map *map);
-void     rf_map_sources_decode(struct rf_reader *reader, struct rf_map *map);
+void rf_map_sources_encode(struct rf_buf *buf, const struct rf_map *map);
+void rf_map_sources_decode(struct rf_reader *reader, struct rf_map *map);
+/* The creation times of the tables. */
+bool     rf_map_has_created(const struct rf_map *map);
+void     rf_map_created_encode(struct rf_buf *buf, const struct rf_map *map);
+void     rf_map_created_decode(struct rf_reader *reader, struct rf_map *map);
 uint64_t rf_map_tables_digest(const struct rf_map *map, uint64_t seed);
 
 #endif

@@ -124,7 +124,7 @@ struct rf_result rf_map_unfilled_decode(struct rf_reader *reader, struct rf_map 
             }
         }
     }
-    return rf_result(rf_map_n_unfilled(map) != 0 ? RF_OK : RF_CORRUPT);
+    return rf_result(RF_OK);
 }
 
 uint64_t rf_map_unfilled_digest(const struct rf_map *map, uint64_t seed)

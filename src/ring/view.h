@@ -68,6 +68,7 @@ struct rf_table {
     uint16_t *near;
     /* Owners that may lack restored rows (ring/map_unfilled.h). A view has one reference. */
     struct rf_blob *unfilled;
+    uint64_t        created_ms; /* as in struct rf_map_table */
 };
 
 struct rf_view {

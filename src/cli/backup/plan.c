@@ -247,10 +247,8 @@ static bool check_lives(struct rf_worker *worker, const struct rf_restore_plan *
 {
     uint64_t max_ttl_ms = (uint64_t)target->definition.config.max_ttl_ms;
     return target->replay == NULL || max_ttl_ms == 0 ||
-           target->replay->life_ms <= max_ttl_ms + rf_member_u64(plan->inventory, "max_ahead_ms") ||
-           RF_FAIL(
-               &worker->error, RF_CONFLICT,
-               "its max_ttl was raised after the backup, and items may live longer: give the later definition with --definition FILE");
+           rf_log_replay_check_lives(worker, target->replay,
+                                     max_ttl_ms + rf_member_u64(plan->inventory, "max_ahead_ms"));
 }
 
 static bool add_target(struct rf_worker *worker, struct rf_restore_plan *plan, json_t *table,

@@ -258,9 +258,9 @@ static const struct shape {
         {"Owner", "name! id region rack in_first_region:bool alive!:bool",
          "A node that owns data. Tables that name no regions are stored in the first region."},
         {"InventoryTable",
-         "name! id! copies!:int serving:int write_quorum:int local:bool known_since_ms:int restoring!:bool unfilled:[text] unreadable definition!",
+         "name! id! copies!:int serving:int write_quorum:int local:bool created_ms:int restoring!:bool unfilled:[text] unreadable definition!",
          "A table, for a backup. `copies` is its number of replicas, of which `serving` "
-         "serve this node's reads. `local` stands for `quorum: local`. The table has existed at least since `known_since_ms`. The `unfilled` nodes have missed its restore. If missing or disabled plugins leave "
+         "serve this node's reads. `local` stands for `quorum: local`. `created_ms` is absent for tables from definition files and from releases before 0.5.0. The `unfilled` nodes have missed its restore. If missing or disabled plugins leave "
          "some keys without a read quorum, `unreadable` is `quorum`, and if they leave some without any replica, it is `any`."},
         {"HashedToken", "id! role! expires sha256! source!",
          "An access token, with the hash of its secret."},

@@ -240,9 +240,6 @@ static void replace(struct rf_catalog *catalog, struct rf_table_slot *slot,
         bool ignores =
             before != NULL && (before->definition == NULL || atomic_load(&before->other_file));
         atomic_store(&after->other_file, ignores && !after->is_applied);
-        after->known_since_ms = before != NULL && before->policy.id == after->policy.id
-                                    ? before->known_since_ms
-                                    : rf_clock_now().wall_ms;
     }
     atomic_store(&slot->table, after);
     rf_engines_note_replaced(catalog, slot, before, after);

@@ -36,8 +36,6 @@ struct rf_server_table {
     bool misplaces;
     /* Distinguishes a recreated table from a dropped one (ring/map_tables.h). */
     uint32_t incarnation;
-    /* When this node got this incarnation from the cluster map, and so a time by which it existed. 0: unknown. */
-    uint64_t known_since_ms;
     /* The table's settings that stored data depends on (config/fixed.h). */
     struct rf_buf fixed;
     /* The definition's text from the cluster map; NULL if this node's definition file is in effect. */

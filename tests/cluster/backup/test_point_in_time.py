@@ -138,24 +138,52 @@ def test_dropped_and_new_tables(node, repository):
     assert "no backup with a table 'young'" in repository.refusal("young", later)
 
 
+@pytest.mark.parametrize("successor", ["empty", "dropped", "replaced"])
+def test_a_replacement_between_two_runs_ends_the_interval(tmp_path, successor):
+    """The node restarts before `backup log` runs, and by then the second table of the name may be gone too."""
+    with Cluster(1) as cluster:
+        node, repository = cluster.nodes[0], Repository(cluster, tmp_path)
+        make_table(node, "t", "replication: {n: 1}\n")
+        repository.create()
+        write(node, "t", {"old": b"1"})
+        before = moment()
+        drop(node, "t")
+        make_table(node, "t", "replication: {n: 1}\n")
+        if successor == "dropped":
+            write(node, "t", {"new": b"2"})
+        during = moment()
+        if successor != "empty":
+            drop(node, "t")
+        if successor == "replaced":
+            make_table(node, "t", "replication: {n: 1}\n")
+        node.stop()
+        cluster.start_all()
+        repository.log()
+        assert "the backup does not have the new table" in repository.refusal("t", during)
+        # If the second table has left no trace, only the last write shows how long the first one existed.
+        assert repository.values("t", "latest" if successor == "replaced" else before) == {"old": [b"1"]}
+
+
 def test_changed_and_excluded_tables(node, repository, tmp_path):
     for name, text in (("left", ""), ("brief", "max_ttl: 1h\n")):
         make_table(node, name, text)
     repository.create("--table", "left,brief")
     before = moment()
     repository.log()
+    write(node, "brief", {"early": b"1"}, ttl=600)
+    early = moment()
     make_table(node, "brief", "max_ttl: 3h\n")
     until(lambda: all("max_ttl: 3h" in one.request("GET", "/admin/v1/tables/brief").text for one in repository.cluster.nodes), "all nodes know")
     write(node, "left", {"secret": b"1"})
     write(node, "brief", {"long": b"1"}, ttl=7200)
     after = moment()
-    assert json.loads(repository.log("--exclude", "left", "-o", "json").stdout)["rows"] == 1
+    assert json.loads(repository.log("--exclude", "left", "-o", "json").stdout)["rows"] == 2
     assert "the table left cannot be recovered to the present" in repository.log(code=4).stderr
     assert "--exclude` has left the table out" in repository.refusal("left", after)
     assert "--degraded does not override" in repository.refusal("left", after, "--degraded") and repository.values("left", before) == {}
-    assert "max_ttl was raised" in repository.refusal("brief", after)
+    assert "max_ttl was raised" in repository.refusal("brief", after) and repository.values("brief", early) == {"early": [b"1"]}
     (tmp_path / "brief.yaml").write_text("version: 1\ntable: brief\nmax_ttl: 3h\n")
-    assert repository.values("brief", after, "--definition", tmp_path / "brief.yaml") == {"long": [b"1"]}
+    assert repository.values("brief", after, "--definition", tmp_path / "brief.yaml") == {"early": [b"1"], "long": [b"1"]}
 
 
 def test_client_timestamps(node, repository):
@@ -257,18 +285,21 @@ def test_a_restore_of_all_tables(tmp_path):
             make_table(node, name, "replication: {n: 1}\n")
         write(node, "cache", {"saved": b"1"})
         repository.create()
-        drop(node, "replaced")
-        for name in ("replaced", "brief"):
-            make_table(node, name, "replication: {n: 1}\n")
+        make_table(node, "brief", "replication: {n: 1}\n")
         for name in ("default", "cache", "brief"):
             write(node, name, {"later": b"2"})
+        during = moment()
         drop(node, "brief")
+        drop(node, "replaced")
+        make_table(node, "replaced", "replication: {n: 1}\n")
         repository.log("--exclude", "cache")
         drop(node, "replaced")
+        assert "a table that no longer exists was created after the backup" in refusal("restore", "--from", tmp_path, "--until", during, "--replace", "--yes",
+                                                                                       cluster=cluster)
         words = "restore", "--from", tmp_path, "--until", "latest", "--replace", "--yes"
         assert "the table replaced was created after the backup" in refusal(*words, cluster=cluster)
         said = run(*words, "--degraded", cluster=cluster).stderr
-        assert "cache is restored as it was in the backup" in said and "was dropped before `backup log` saw it" in said
+        assert "cache is restored as it was in the backup" in said and "the table replaced was created after the backup" in said
         assert {name: list(values(node, name)) for name in table_names(node)} == {"default": ["later"], "cache": ["saved"]}
         write(node, "default", {"last": b"3"})
         repository.create()

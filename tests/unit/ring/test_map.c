@@ -572,6 +572,31 @@ static void unfilled_owners(void **state)
     rf_map_fini(&map);
 }
 
+/* The stored map has the table t, which was created at 1799159400000, and the table u without a creation time. */
+static void creation_times(void **state)
+{
+    (void)state;
+    struct rf_map map = {0};
+    uint8_t       bytes[512];
+    FILE         *file = fopen("tests/stored/map-8", "rbe");
+    assert_non_null(file);
+    size_t size = fread(bytes, 1, sizeof(bytes), file);
+    assert_int_equal(0, fclose(file));
+    for (size_t cut = 0; cut < size; cut++) {
+        assert_int_equal(RF_CORRUPT, rf_map_decode(rf_slice(bytes, cut), &map).rc);
+    }
+    assert_rc_ok(rf_map_decode(rf_slice(bytes, size), &map));
+    assert_true(rf_map_set_unfilled(&map, "u", 2 << 8, true));
+    did(&map, rf_map_define(&map, "t", rf_slice_str("other"), false));
+    assert_true(map.tables[0].created_ms == 1799159400000 && map.tables[1].created_ms == 0);
+    assert_int_equal(1, rf_map_n_unfilled(&map));
+    did(&map, rf_map_drop(&map, "t"));
+    map.features = RF_BASE_FEATURES; /* release 0.4.0 must be able to read the map */
+    rf_map_note_created(&map, "u", 1);
+    assert_false(rf_map_has_created(&map));
+    rf_map_fini(&map);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -589,6 +614,7 @@ int main(void)
         cmocka_unit_test(wrong_maps_are_refused),
         cmocka_unit_test(tables_change_in_steps),
         cmocka_unit_test(unfilled_owners),
+        cmocka_unit_test(creation_times),
         cmocka_unit_test(names_of_dropped_tables),
         cmocka_unit_test(a_restore_has_room_for_all_tables),
     };

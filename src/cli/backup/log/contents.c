@@ -9,7 +9,6 @@ struct finding {
     struct rf_worker       *worker;
     struct rf_restore_plan *plan;
     struct rf_coverage      coverage; /* of the last batch */
-    json_t *written; /* the ids of the tables with rows between the backup's start and the time */
 };
 
 static bool has_id(const json_t *tables, const char *id)
@@ -33,11 +32,9 @@ static bool was_dropped_by(const json_t *last, uint64_t time_ms)
 static bool tell_of_drop(const struct finding *finding, const json_t *table)
 {
     const json_t *last = rf_history_table(finding->coverage.batch, rf_cli_text(table, "id"));
-    const json_t *namesake = rf_coverage_namesake(&finding->coverage, table);
+    uint64_t      replaced_ms = rf_coverage_replaced_ms(&finding->coverage, table);
     uint64_t      until_ms = finding->plan->recovery.until_ms;
-    if (finding->plan->whole &&
-        (was_dropped_by(last, until_ms) ||
-         (namesake != NULL && rf_member_u64(namesake, "first_seen_ms") < until_ms))) {
+    if (finding->plan->whole && (was_dropped_by(last, until_ms) || replaced_ms < until_ms)) {
         rf_notice("the backup's table %s had been dropped by that time, and is not restored",
                   rf_cli_text(table, "name"));
         return false;
@@ -46,7 +43,7 @@ static bool tell_of_drop(const struct finding *finding, const json_t *table)
         rf_notice(
             "the table %s was dropped after the backup, and is recovered at most until its drop%s",
             rf_cli_text(table, "name"),
-            namesake == NULL
+            replaced_ms == UINT64_MAX
                 ? ""
                 : ". A new table has its name, and none of that table's items is restored");
     }
@@ -101,18 +98,8 @@ static bool make_replays(const struct finding *finding)
 static bool add_batch(const struct finding *finding, const json_t *batch)
 {
     const struct rf_restore_plan *plan = finding->plan;
-    json_t                       *rows = json_object_get(batch, "rows"), *objects = NULL;
-    const char                   *id = NULL;
+    const json_t                 *rows = json_object_get(batch, "rows");
     bool                          good = true;
-    json_object_foreach (rows, id, objects) {
-        for (size_t i = 0; good && i < json_array_size(objects); i++) {
-            const json_t *object = json_array_get(objects, i);
-            good =
-                rf_member_u64(object, "oldest_ms") > plan->recovery.until_ms ||
-                rf_member_u64(object, "newest_ms") < rf_member_u64(plan->manifest, "started_ms") ||
-                json_object_set_new(finding->written, id, json_true()) == 0;
-        }
-    }
     for (size_t t = 0; good && t < json_array_size(plan->tables); t++) {
         good = rf_log_replay_add(
             &plan->recovery.replays[t],
@@ -162,46 +149,31 @@ static bool check_new_tables(const struct finding *finding)
     json_t                       *periods = NULL;
     json_object_foreach (json_object_get(finding->coverage.batch, "tables"), id, periods) {
         const json_t *last = rf_history_table(finding->coverage.batch, id);
-        const char   *name = rf_cli_text(last, "name");
-        bool existed = (json_object_get(finding->written, id) != NULL ||
-                        rf_member_u64(json_array_get(periods, 0), "first_seen_ms") <=
-                            plan->recovery.until_ms) &&
-                       !was_dropped_by(last, plan->recovery.until_ms) &&
-                       rf_member_u64(last, "seen_ms") > rf_member_u64(plan->manifest, "ended_ms");
+        const char   *name = rf_cli_text_or_empty(last, "name");
+        bool          existed =
+            rf_member_u64(json_array_get(periods, 0), "first_seen_ms") <= plan->recovery.until_ms &&
+            !was_dropped_by(last, plan->recovery.until_ms) &&
+            rf_member_u64(last, "seen_ms") > rf_member_u64(plan->manifest, "ended_ms");
         if (!existed || has_id(json_object_get(plan->catalog, "tables"), id) ||
             rf_find_named(json_object_get(plan->catalog, "left_out"), name) != NULL) {
             continue;
         }
+        const char *which = name[0] == 0 ? "a table that no longer exists" : "the table ";
         if (!finding->worker->pool->options->degraded) {
             return RF_FAIL(
                 &finding->worker->error, RF_CONFLICT,
-                "the table %s was created after the backup, and cannot be recovered. Nothing was "
+                "%s%s was created after the backup, and cannot be recovered. Nothing was "
                 "changed. --degraded restores the other tables without it",
-                name);
+                which, name);
         }
-        rf_notice("warning: the table %s was created after the backup, and is not restored", name);
+        rf_notice("warning: %s%s was created after the backup, and is not restored", which, name);
     }
     return true;
 }
 
-/* Neither the name of such a table is known, nor whether it still existed at the time. */
-static void tell_of_unseen_tables(const struct finding *finding)
-{
-    const char *id = NULL;
-    json_t     *value = NULL;
-    json_object_foreach (finding->written, id, value) {
-        if (rf_history_table(finding->coverage.batch, id) == NULL &&
-            !has_id(json_object_get(finding->plan->catalog, "tables"), id)) {
-            rf_notice(
-                "warning: a table that the backup lacks had items, and was dropped before `backup log` saw it. It is not restored");
-            return;
-        }
-    }
-}
-
 bool rf_recovery_find_contents(struct rf_worker *worker, struct rf_restore_plan *plan)
 {
-    struct finding finding = {.worker = worker, .plan = plan, .written = json_object()};
+    struct finding finding = {.worker = worker, .plan = plan};
     json_t *batch = rf_batch_load(&worker->repository, &plan->recovery.archive, plan->recovery.last,
                                   &worker->error);
     bool    good = batch != NULL &&
@@ -209,10 +181,6 @@ bool rf_recovery_find_contents(struct rf_worker *worker, struct rf_restore_plan 
                     RF_FAIL_NO_MEMORY(&worker->error)) &&
                    make_replays(&finding) && collect_objects(&finding) &&
                    (!plan->whole || check_new_tables(&finding));
-    if (good && plan->whole) {
-        tell_of_unseen_tables(&finding);
-    }
     json_decref(batch);
-    json_decref(finding.written);
     return good;
 }

@@ -234,6 +234,8 @@ static bool write_batch(struct rf_worker *worker, struct copying *copying, uint6
     uint64_t ended_ms =
         rf_member_u64(copying->batch, "started_ms") + (rf_clock_now().mono_us - asked_us) / 1000;
     good = good && rf_spool_finish(worker, copying->spool, copying->batch, ended_ms) &&
+           (rf_history_note_rows(copying->batch, &copying->name) ||
+            RF_FAIL_NO_MEMORY(&worker->error)) &&
            rf_batch_store(&worker->repository, &copying->name, copying->batch, &worker->error);
     copying->name.previous = copying->name.id;
     copying->n_rows += count_rows(copying->batch);

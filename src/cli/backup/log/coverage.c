@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "cli/backup/log/history.h"
 #include "format/row.h"
+#include "ring/map_tables.h"
 
 bool rf_backup_has_floor(const json_t *manifest)
 {
@@ -169,25 +170,50 @@ static void limit_by_timestamps(const struct rf_coverage *coverage, const json_t
     }
 }
 
-const json_t *rf_coverage_namesake(const struct rf_coverage *coverage, const json_t *table)
+/* Returns the first period of the table that took this one's name next, or NULL if the batch does not know it. */
+static const json_t *find_successor(const json_t *batch, const json_t *table)
 {
-    const json_t *own = rf_history_table(coverage->batch, rf_cli_text(table, "id")), *found = NULL;
-    const char   *id = NULL;
-    json_t       *periods = NULL;
-    if (own != NULL && json_object_get(own, "to_ms") == NULL) {
-        return NULL; /* it still has its name */
+    const char *name = rf_cli_text(table, "name");
+    uint64_t    own_id = rf_member_hex(table, "id");
+    uint32_t    incarnation = 1;
+    char        id[17];
+    while (incarnation < RF_INCARNATIONS_MAX && rf_table_id(name, incarnation) != own_id) {
+        incarnation++;
     }
+    snprintf(id, sizeof(id), "%016llx", (unsigned long long)rf_table_id(name, incarnation + 1));
+    return json_array_get(json_object_get(json_object_get(batch, "tables"), id), 0);
+}
+
+/* True if a batch has seen another table of this name since the backup. */
+static bool has_namesake(const struct rf_coverage *coverage, const json_t *table)
+{
+    const char *id = NULL;
+    json_t     *periods = NULL;
     json_object_foreach (json_object_get(coverage->batch, "tables"), id, periods) {
-        const json_t *first = json_array_get(periods, 0);
-        uint64_t      seen_ms = rf_member_u64(first, "first_seen_ms");
-        if (rf_same_member(first, table, "name") && !rf_cli_is(table, "id", id) &&
-            rf_member_u64(rf_history_table(coverage->batch, id), "seen_ms") >
-                rf_member_u64(coverage->manifest, "ended_ms") &&
-            (found == NULL || seen_ms < rf_member_u64(found, "first_seen_ms"))) {
-            found = first;
+        const json_t *last = json_array_get(periods, json_array_size(periods) - 1);
+        if (rf_same_member(last, table, "name") && !rf_cli_is(table, "id", id) &&
+            rf_member_u64(last, "seen_ms") > rf_member_u64(coverage->manifest, "ended_ms")) {
+            return true;
         }
     }
-    return found;
+    return false;
+}
+
+uint64_t rf_coverage_replaced_ms(const struct rf_coverage *coverage, const json_t *table)
+{
+    const json_t *own = rf_history_table(coverage->batch, rf_cli_text(table, "id"));
+    const json_t *successor = find_successor(coverage->batch, table);
+    bool          is_alive = own != NULL && json_object_get(own, "to_ms") == NULL;
+    if (successor == NULL && (is_alive || !has_namesake(coverage, table))) {
+        return UINT64_MAX;
+    }
+    /* If the successor has left no trace, it may have been created right after the last sign of this table. */
+    uint64_t time_ms = successor != NULL ? rf_member_u64(successor, "first_seen_ms")
+                                         : rf_member_u64(own, "seen_ms");
+    uint64_t written_ms = rf_member_u64(own, "written_ms");
+    uint64_t ended_ms = rf_member_u64(coverage->manifest, "ended_ms");
+    time_ms = written_ms > time_ms ? written_ms : time_ms;
+    return successor == NULL && ended_ms > time_ms ? ended_ms : time_ms;
 }
 
 void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, enum rf_rules rules,
@@ -195,7 +221,6 @@ void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, 
 {
     const char     *id = rf_cli_text(table, "id");
     const json_t   *periods = json_object_get(json_object_get(coverage->batch, "tables"), id);
-    const json_t   *namesake = rf_coverage_namesake(coverage, table);
     struct rf_limit of_logs = {.until_ms = UINT64_MAX}, of_table = of_logs;
     limit_by_quorum(coverage, table, 0, &of_logs);
     limit_by_timestamps(
@@ -203,8 +228,9 @@ void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, 
     for (size_t i = 0; i < json_array_size(periods); i++) {
         const json_t *period = json_array_get(periods, i);
         uint64_t      from_ms = rf_member_u64(period, "from_ms");
-        if (json_object_get(period, "to_ms") != NULL &&
-            rf_member_u64(period, "to_ms") < rf_backup_log_start_ms(coverage->manifest)) {
+        if (rf_history_is_unnamed(period) ||
+            (json_object_get(period, "to_ms") != NULL &&
+             rf_member_u64(period, "to_ms") < rf_backup_log_start_ms(coverage->manifest))) {
             continue;
         }
         limit_by_quorum(coverage, period, from_ms, &of_logs);
@@ -212,10 +238,8 @@ void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, 
             lower(&of_table, from_ms, "`backup log --exclude` has left the table out");
         }
     }
-    if (namesake != NULL) {
-        lower(&of_table, rf_member_u64(namesake, "first_seen_ms"),
-              "the table was dropped, and the backup does not have the new table of that name");
-    }
+    lower(&of_table, rf_coverage_replaced_ms(coverage, table),
+          "the table was dropped, and the backup does not have the new table of that name");
     if (rules != RF_STRICT_FOR_ALL) {
         lower(limit, of_table.until_ms, of_table.reason);
     }

@@ -42,7 +42,7 @@ bool rf_coverage_init(struct rf_coverage *coverage, const json_t *manifest, cons
  * @param table from the backup's catalog */
 void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, enum rf_rules rules,
                        struct rf_limit *limit);
-/* Returns the first settings of a later table that has the name of this one, or NULL if there is none. */
-const json_t *rf_coverage_namesake(const struct rf_coverage *coverage, const json_t *table);
+/* Returns the time after which another table may have had the name of this one, or UINT64_MAX if none is known. */
+uint64_t rf_coverage_replaced_ms(const struct rf_coverage *coverage, const json_t *table);
 
 #endif

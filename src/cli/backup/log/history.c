@@ -193,6 +193,11 @@ json_t *rf_history_table(const json_t *batch, const char *table_id)
     return last_of(json_object_get(json_object_get(batch, "tables"), table_id));
 }
 
+bool rf_history_is_unnamed(const json_t *period)
+{
+    return period != NULL && json_object_get(period, "name") == NULL;
+}
+
 /* Returns the earliest time at which a record that this batch reads may have been logged. */
 static uint64_t unread_since_ms(const json_t *batch)
 {
@@ -208,10 +213,13 @@ static uint64_t unread_since_ms(const json_t *batch)
 /* Extends the table's last period if its settings are the same, and starts a new one otherwise. */
 static bool see_table(const struct rf_history_input *input, json_t *batch, json_t *table)
 {
-    json_t  *periods = list_of(batch, "tables", rf_cli_text(table, "id"));
+    json_t *periods = list_of(batch, "tables", rf_cli_text(table, "id"));
+    if (rf_history_is_unnamed(last_of(periods))) {
+        json_array_clear(periods);
+    }
     json_t  *last = last_of(periods);
     uint64_t now_ms = rf_member_u64(batch, "started_ms");
-    uint64_t known_ms = rf_member_u64(table, "known_since_ms");
+    uint64_t created_ms = rf_member_u64(table, "created_ms");
     bool     is_excluded = !rf_selection_has(input->options, table);
     json_t  *period = json_pack("{sssIsbsb}", "name", rf_cli_text(table, "name"), "write_quorum",
                                 (json_int_t)rf_member_u64(table, "write_quorum"), "local",
@@ -222,11 +230,11 @@ static bool see_table(const struct rf_history_input *input, json_t *batch, json_
         json_object_del(last, "to_ms");
         return rf_member_set(last, "seen_ms", now_ms);
     }
+    bool is_dated = last == NULL && created_ms != 0 && created_ms < now_ms;
     return json_array_append_new(periods, period) == 0 &&
            rf_member_set(period, "from_ms",
                          is_excluded ? unread_since_ms(batch) : previous_ms(input)) &&
-           rf_member_set(period, "first_seen_ms",
-                         last == NULL && known_ms != 0 && known_ms < now_ms ? known_ms : now_ms) &&
+           rf_member_set(period, "first_seen_ms", is_dated ? created_ms : now_ms) &&
            rf_member_set(period, "seen_ms", now_ms);
 }
 
@@ -242,6 +250,52 @@ static bool see_tables(const struct rf_history_input *input, json_t *batch)
     }
     json_array_foreach (json_object_get(input->inventory, "tables"), t, one) {
         good = good && see_table(input, batch, one);
+    }
+    return good;
+}
+
+/* Rows show that a table existed at their versions, unless they are older than the previous batch, which would then have known the table. */
+static bool note_versions(json_t *batch, const char *table_id, uint64_t since_ms,
+                          uint64_t oldest_ms, uint64_t newest_ms)
+{
+    json_t  *periods = list_of(batch, "tables", table_id);
+    uint64_t now_ms = rf_member_u64(batch, "started_ms");
+    since_ms = since_ms < now_ms ? since_ms : 0;
+    oldest_ms = oldest_ms > since_ms ? oldest_ms : since_ms;
+    if (json_array_size(periods) == 0 &&
+        json_array_append_new(periods, json_pack("{sIsI}", "from_ms", (json_int_t)since_ms,
+                                                 "first_seen_ms", (json_int_t)oldest_ms)) != 0) {
+        return false;
+    }
+    json_t *first = json_array_get(periods, 0), *last = last_of(periods);
+    bool    is_undated = rf_member_u64(first, "first_seen_ms") == now_ms;
+    bool    good =
+        (!is_undated || oldest_ms > now_ms || rf_member_set(first, "first_seen_ms", oldest_ms)) &&
+        (newest_ms < rf_member_u64(last, "written_ms") ||
+         rf_member_set(last, "written_ms", newest_ms));
+    if (rf_history_is_unnamed(last)) {
+        /* The inventory lacks the table. So it was dropped before this batch began, or created since. */
+        good = good && rf_member_set(last, "seen_ms", rf_member_u64(last, "written_ms")) &&
+               (newest_ms > now_ms || json_object_get(last, "to_ms") != NULL ||
+                rf_member_set(last, "to_ms", now_ms));
+    }
+    return good;
+}
+
+bool rf_history_note_rows(json_t *batch, const struct rf_batch_name *name)
+{
+    const char *id = NULL;
+    json_t     *objects = NULL;
+    bool        good = true;
+    json_object_foreach (json_object_get(batch, "rows"), id, objects) {
+        uint64_t oldest_ms = UINT64_MAX, newest_ms = 0;
+        for (size_t i = 0; i < json_array_size(objects); i++) {
+            uint64_t from_ms = rf_member_u64(json_array_get(objects, i), "oldest_ms");
+            uint64_t to_ms = rf_member_u64(json_array_get(objects, i), "newest_ms");
+            oldest_ms = from_ms < oldest_ms ? from_ms : oldest_ms;
+            newest_ms = to_ms > newest_ms ? to_ms : newest_ms;
+        }
+        good = good && note_versions(batch, id, rf_batch_ms(name->previous), oldest_ms, newest_ms);
     }
     return good;
 }

@@ -21,6 +21,10 @@ bool rf_history_note_gap(json_t *batch, const json_t *member, uint64_t to_ms);
 /* Records that rows with client timestamps back to `oldest_ms` were logged between these two times. */
 bool rf_history_note_backdated(json_t *batch, const char *table_id, uint64_t from_ms,
                                uint64_t to_ms, uint64_t oldest_ms);
+/* Records what the batch's rows show about the lifetimes of their tables. Call it when all rows are stored. */
+bool rf_history_note_rows(json_t *batch, const struct rf_batch_name *name);
+/* True for the period of a table that is known only from its rows, because it existed between two batches. It has no settings. */
+bool rf_history_is_unnamed(const json_t *period);
 /* Returns a table's most recent settings, or NULL if the batch does not know the table. */
 json_t *rf_history_table(const json_t *batch, const char *table_id);
 

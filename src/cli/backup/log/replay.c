@@ -8,6 +8,17 @@
 
 #define KEYS_AT_ONCE 4096u /* hashes that a worker collects before it takes the pool's lock */
 
+#define NEVER_EXPIRES ((uint64_t)INT64_MAX)
+
+uint64_t rf_log_life_ms(const struct rf_row *row)
+{
+    uint64_t version_ms = rf_hlc_ms(row->version.hlc);
+    return !rf_row_live(row, 0)          ? 0
+           : row->expiry_ms == 0         ? NEVER_EXPIRES
+           : row->expiry_ms > version_ms ? row->expiry_ms - version_ms
+                                         : 0;
+}
+
 bool rf_log_replay_add(struct rf_log_replay *replay, const json_t *objects)
 {
     for (size_t i = 0; i < json_array_size(objects); i++) {
@@ -151,6 +162,36 @@ bool rf_log_replay_read(struct rf_worker *worker, const struct rf_log_replay *re
 }
 
 /* ---- Checking objects ----------------------------------------------------------------------- */
+
+struct life_check {
+    const struct rf_log_replay *replay;
+    uint64_t                    max_ms;
+};
+
+static bool check_life(void *user, struct rf_slice encoded, struct rf_err *error)
+{
+    const struct life_check *check = user;
+    struct rf_row            row;
+    return !rf_ok(rf_row_decode(&encoded, &row)) || rf_log_life_ms(&row) <= check->max_ms ||
+           RF_FAIL(error, RF_CONFLICT,
+                   "its max_ttl was raised after the backup, and items live longer: give the later "
+                   "definition with --definition FILE");
+}
+
+static bool check_lives_in(struct rf_worker *worker, void *user, size_t i)
+{
+    const struct life_check *check = user;
+    return rf_log_replay_read(worker, check->replay, i, check_life, user);
+}
+
+/* An object's `life_ms` also covers its rows after the recovery time, so it only shows whether the rows must be read. */
+bool rf_log_replay_check_lives(struct rf_worker *worker, const struct rf_log_replay *replay,
+                               uint64_t max_ms)
+{
+    return replay->life_ms <= max_ms ||
+           rf_pool_run(worker, "checking expiry times", rf_refs_count(&replay->objects),
+                       check_lives_in, &(struct life_check){replay, max_ms});
+}
 
 bool rf_log_replay_verify(struct rf_worker *worker, const struct rf_log_replay *replay,
                           size_t object)

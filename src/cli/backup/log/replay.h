@@ -18,6 +18,8 @@ struct rf_log_replay {
     struct rf_id_set keys;
 };
 
+/* Returns the time from a value's version to its expiry: 0 for a tombstone, and INT64_MAX if it never expires. */
+uint64_t rf_log_life_ms(const struct rf_row *row);
 /* Adds those objects of a batch that may have rows to replay. Returns false if memory runs out.
  * @param objects the table's list in the batch's "rows" */
 bool rf_log_replay_add(struct rf_log_replay *replay, const json_t *objects);
@@ -31,6 +33,9 @@ bool rf_log_replay_read(struct rf_worker *worker, const struct rf_log_replay *re
 /* Checks that the objects of these replays exist, and with `every_byte` that they are intact. Thread: the main one. */
 bool rf_log_replay_check(struct rf_worker *worker, const struct rf_log_replay *replays, size_t n,
                          bool every_byte);
+/* Checks that no replayed value lives longer than `max_ms`. Thread: the main one. */
+bool rf_log_replay_check_lives(struct rf_worker *worker, const struct rf_log_replay *replay,
+                               uint64_t max_ms);
 /* Reads one object, and checks that it consists of rows. Thread: any. */
 bool rf_log_replay_verify(struct rf_worker *worker, const struct rf_log_replay *replay,
                           size_t object);

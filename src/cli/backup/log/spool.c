@@ -5,13 +5,13 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "cli/backup/log/history.h"
+#include "cli/backup/log/replay.h"
 #include "format/log_page.h"
 
 #define OBJECT_BYTES (4u << 20)
 #define OPEN_BYTES_MAX (64u << 20) /* in the unfinished objects of all tables together */
 /* Slots for the hashes of recent rows. The nodes are read in step, so a row's other copies follow soon. A missed duplicate only costs space. */
 #define SEEN_SLOTS (1u << 20)
-#define NEVER_EXPIRES ((uint64_t)INT64_MAX)
 
 /* The rows of one object, and what a restore must know about them without reading them. */
 struct object {
@@ -134,10 +134,7 @@ static bool is_duplicate(struct rf_spool *spool, uint64_t table, struct rf_slice
 static void add_row(struct object *object, const struct rf_row *row, struct rf_slice encoded)
 {
     uint64_t version_ms = rf_hlc_ms(row->version.hlc);
-    uint64_t life_ms = !rf_row_live(row, 0)          ? 0
-                       : row->expiry_ms == 0         ? NEVER_EXPIRES
-                       : row->expiry_ms > version_ms ? row->expiry_ms - version_ms
-                                                     : 0;
+    uint64_t life_ms = rf_log_life_ms(row);
     object->oldest_ms =
         object->n_rows == 0 || version_ms < object->oldest_ms ? version_ms : object->oldest_ms;
     object->newest_ms = version_ms > object->newest_ms ? version_ms : object->newest_ms;

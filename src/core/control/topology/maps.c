@@ -109,6 +109,10 @@ static void complete_view(const struct rf_map *map, struct rf_view *view)
         if (table != NULL && table->unfilled == NULL) {
             view->tables[table - view->tables].unfilled = rf_blob_take(map->tables[t].unfilled);
         }
+        if (table != NULL &&
+            table->id == rf_table_id(map->tables[t].name, map->tables[t].incarnation)) {
+            view->tables[table - view->tables].created_ms = map->tables[t].created_ms;
+        }
     }
 }
 
@@ -440,7 +444,8 @@ static const char *plan_all(struct rf_control *control, struct rf_slice list, st
     return why;
 }
 
-static const char *change_table(const struct rf_map_command *command, struct rf_map *next)
+static const char *change_table(const struct rf_map_command *command, uint64_t wall_ms,
+                                struct rf_map *next)
 {
     const struct rf_map_entry *table = &command->entry;
     const char                *name = table->name;
@@ -452,10 +457,15 @@ static const char *change_table(const struct rf_map_command *command, struct rf_
     if (command->before != rf_map_table_digest(next, name)) {
         return "somebody else has changed the table at the same time; look at it, then try again";
     }
+    const struct rf_map_table *before = rf_map_table(next, name);
+    bool                       creates = !reshapes && (before == NULL || before->text == NULL);
     const char *why = reshapes ? rf_map_reshape(next, name, table->previous, table->definition)
                                : rf_map_define(next, name, table->definition, command->of_restore);
     if (why == NULL) {
         rf_map_note_places(next, name, command->places, command->next_places);
+    }
+    if (why == NULL && creates) {
+        rf_map_note_created(next, name, wall_ms);
     }
     return why;
 }
@@ -589,7 +599,7 @@ const char *rf_maps_change(struct rf_control *control, const struct rf_map_comma
     case RF_TOPOLOGY_DEFINE:
     case RF_TOPOLOGY_RESHAPE:
     case RF_TOPOLOGY_DROP:
-        return change_table(command, ret_next);
+        return change_table(command, control->now.wall_ms, ret_next);
     case RF_TOPOLOGY_GRANT:
         return change_right(command, ret_next);
     case RF_TOPOLOGY_GIVE_UP:

@@ -61,8 +61,8 @@ static void put_tables(struct rf_buf *body, struct rf_shard_host *host)
         if (placed != NULL) {
             put_quorum(body, placed);
         }
-        if (table->known_since_ms != 0) {
-            rf_json_u64(body, "known_since_ms", table->known_since_ms);
+        if (placed != NULL && placed->created_ms != 0) {
+            rf_json_u64(body, "created_ms", placed->created_ms);
         }
         rf_json_bool(body, "restoring", rf_is_restoring(&table->config.restoring));
         put_unfilled(body, view->ring, placed);
