@@ -28,6 +28,10 @@ func (c *call) speculate(nodes []*node) time.Duration {
 		rest = c.hedgeInPlace(last)
 	case len(c.open) == 1:
 		rest = c.hedge(last, next)
+	case c.open[0].node == last.node && last.isSent(): // it went to the same node only because no other one was known yet
+		c.drop(last)
+		c.triesLeft++
+		rest = c.hedge(c.open[0], next)
 	}
 	return min(rest, c.fallBack(nodes))
 }

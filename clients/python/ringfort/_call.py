@@ -221,11 +221,15 @@ class Call:
 
     def _help(self, late: Try, now: float) -> None:
         """Hedges a slow attempt, or probes whether its node is healthy."""
+        if len(self.open) == 2 and self.open[0].url == late.url and late.is_sent and not self._is_alone(late.url):
+            self._drop(late)  # it went to the same node only because no other one was known yet
+            self._left, late = self._left + 1, self.open[0]
         node, urls = self._nodes.of[late.url], self._free_urls()
         url = self._nodes.best(urls) if urls else None
         is_suspect = not self._is_long(late) or node.is_silent or (not self._request.wait_s and now - node.probed > self._probe_limit_s())
         if url == late.url:
             self._hedge_in_place(late, now)
+            self._look_around()
         elif url and node.is_silent and url not in self._nodes.avoided:
             if len(self.open) > 1 or self._request.wait_s:
                 oldest = self.open[0]
@@ -249,7 +253,6 @@ class Call:
         a late hedge is followed by another, which replaces one of the two attempts. The wait grows each time, in case the node is merely slow."""
         if self._is_long(late) and not self._may_hedge_long(late, now):
             self._probe(late.url)
-            self._look_around()
             return
         if len(self.open) == 1:
             if not self._is_owed_token and not self._nodes.hedges.take():

@@ -1,5 +1,6 @@
 """No client waits for a node that hangs. The time-outs are longer than a test may take, so a call that ends has gone elsewhere."""
 import itertools
+import threading
 import time
 
 import pytest
@@ -142,3 +143,22 @@ def test_a_local_table_keeps_its_client_in_one_region(two_regions, name):
         doors.follow(lambda request: None if request.method == "POST" else request.forward())
         assert store.ask("put", key=name, value="2")["outcome"] == "unknown"
         assert {doors.proxies.index(request.proxy) for request in doors.seen("POST")} in ({0, 1}, {2, 3})
+
+
+def test_a_call_leaves_a_hung_node_once_it_learns_of_another(two_regions, name):
+    """The client learns the region of the other URLs only after it has spent both attempts on the first one."""
+    both_sent, reached = threading.Event(), []
+
+    def rule(request):
+        reached.append(request.proxy)
+        if request.proxy is not reached[0]:
+            return request.forward() if both_sent.wait(600) and not doors.over.is_set() else None
+        if len(doors.seen("POST")) >= 2:
+            both_sent.set()
+        return doors.hold(request) if doors.seen("POST") else request.forward()
+    with Doors(two_regions) as doors, Driver(name, two_regions, urls=doors.urls, table="visits", timeout=600, tries=2) as store:
+        doors.callback(both_sent.set)
+        doors.follow(rule)
+        store("get", key=name)
+        assert store("put", key=name, value="3") == "3"
+        assert [doors.proxies.index(request.proxy) for request in doors.seen("POST")] in ([0, 0, 1], [0, 1, 1], [2, 2, 3], [2, 3, 3])

@@ -165,10 +165,11 @@ final class Call {
         }
         long silence = first.connection.silence();
         if (open.size() == 2) {
-            if (open.get(1).node != first.node || !request.isSafe() || !mayTry()) {
+            if (open.get(1).node != first.node || !open.get(1).isSent()) {
                 return Moment.NEVER;
             }
-            drop(open.get(1)); // it went to the same node because no other one was known yet
+            drop(open.get(1)); // it went to the same node only because no other one was known yet
+            triesLeft++;
         }
         if (silence < delay) {
             return delay - silence;
