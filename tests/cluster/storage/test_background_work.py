@@ -6,7 +6,7 @@ import threading
 import time
 
 import pytest
-from harness.cluster import Cluster, until
+from harness.cluster import Cluster, Node, each, until
 from harness.disks import small_disks
 from harness.engines import define, flush, stats
 from harness.tables import make_table
@@ -143,10 +143,13 @@ def test_repair_reads_little_more_than_the_missed_rows():
         n3.stop()
         missed = {f"missed{i}": bytes(1000) for i in range(300)}
         assert all(n1.put(key, value).ok for key, value in missed.items())
+        missed_at = time.time()
         for node in (n1, n2):
             assert node.request("POST", "/admin/v1/compactions?wait=true").ok
             node.stop()
-        cluster.start_all()
+        # Repair stays four seconds behind the clock. It would take younger rows in many small sessions, each of which reads their blocks again.
+        until(lambda: time.time() > missed_at + 4.1, "one session covers all missed rows")
+        each(Node.start, cluster.nodes)
         started = bytes_read(cluster)
         until(lambda: rows(n3, "default") == 40300, "the missed rows arrive", 120)
         assert bytes_read(cluster) - started < 40e6  # the files have 120 MB
