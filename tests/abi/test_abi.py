@@ -16,6 +16,7 @@ COMPILERS = {"gcc C11": ["gcc", "-std=c11", "-pedantic"], "clang C11": ["clang-2
 EACH_COMPILER = [name if name.startswith("gcc") else pytest.param(name, marks=pytest.mark.needs("clang", "c++")) for name in COMPILERS]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compiler", EACH_COMPILER)
 @pytest.mark.parametrize("source", ["layout.c", "placement_reverse.c", "conflict_kept.c", "../../plugins/template/hook.c",
                                     "../../plugins/template/index.c"])
@@ -79,6 +80,7 @@ def symbols(path, which):
     return {line.split()[-1].split("@")[0] for line in text.splitlines() if " w " not in line}
 
 
+@pytest.mark.slow
 def test_symbols_of_plugins_and_server():
     """C5: the server exports no symbols to plugins and contains no strategy. A shipped plugin imports only symbols of
     the list and exports one function. Hooks, which the server never loads, and storage engines may import anything."""
@@ -100,6 +102,7 @@ def versions_of(path, which):
     return {name: minor for minor, name in sorted(((int(minor), name) for name, minor in found), reverse=True)}
 
 
+@pytest.mark.slow
 def test_glibc_2_34_has_all_that_is_used():
     """Programs and plugins import nothing that came later. Later headers choose __isoc23_strtol and the like by themselves."""
     known = {}
@@ -166,6 +169,7 @@ def test_shipped_plugins_of_abi_2_2(path, tmp_path):
     assert done.returncode == 0 and "ok " in done.stdout and "FAILED" not in done.stdout, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_a_kept_hook(tmp_path):
     """A hook that was built with the first io_plugin.h gets its changes."""
     done = subprocess.run([BIN / "ringfort", "plugin", "check", kept("hook-changelog.so", tmp_path), "--cases", "3"], cwd=tmp_path,
@@ -227,6 +231,7 @@ def build(folder, *flags):
     return plugin
 
 
+@pytest.mark.slow
 def test_a_newer_plugin(tmp_path):
     """C4: a plugin for a later minor version is refused before any of its code runs: it would end the process. Built from
     the same source for 2.0 to 2.2, it is loaded."""

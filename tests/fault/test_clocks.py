@@ -174,6 +174,7 @@ def test_load_and_kill_with_wrong_clocks(configured):
     assert not offset, f"{len(offset)} writes refused, as {offset[0]}"
 
 
+@pytest.mark.slow
 def test_clock_never_goes_back_over_a_restart(configured):
     """A node's wall clock is set back by 900 ms while it is down. Its versions still grow."""
     cluster = shifted(configured, n1=450)
@@ -192,6 +193,7 @@ def test_clock_never_goes_back_over_a_restart(configured):
         assert cluster.nodes[1].value("key", consistency="strong") == str(i).encode()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("offset_ms", [10_000, -10_000])
 def test_far_off_clock_stamps_nothing(configured, offset_ms):
     """n1's clock is ten seconds off. It refuses to stamp writes (log, metric, health), also after a start with this
@@ -220,6 +222,7 @@ def test_far_off_clock_stamps_nothing(configured, offset_ms):
     assert n2.value("key", consistency="strong") == b"2"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("both_restart", [False, True])
 def test_a_slow_coordinator_does_not_make_a_retry_count_twice(configured, both_restart):
     """n3 is dead, and n1 restarts with its clock a day behind. One other clock cannot outvote it, so it coordinates writes.

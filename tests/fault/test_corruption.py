@@ -66,6 +66,7 @@ def test_torn_tail(cluster):
     check_all(cluster)
 
 
+@pytest.mark.slow
 def test_cut_inside_the_last_group(cluster):
     """When the file ends within its last group, only that group is cut off. The other nodes have the acknowledged
     write."""
@@ -122,6 +123,7 @@ def test_damaged_log_is_rebuilt_without_a_read(configured):
     assert len(rows[0]) == 60 and rows[0] == rows[1] == rows[2]
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_lost_partitions_have_both_names(cluster):
     """The gauge of the first release shows them, too, until the others can give the rows."""
@@ -249,6 +251,7 @@ def cluster_id(node):
     return struct.unpack_from("<Q", data, 32)[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_damage_never_founds_a_new_cluster(configured, nodes):
     """A bad byte in the first group of every log of a node damages its table of members. After the start the node is in

@@ -44,6 +44,7 @@ def test_clean_stop_is_logged(configured):
         assert node.value("k", consistency="strong") == b"v"
 
 
+@pytest.mark.slow
 def test_failed_log_write(configured):
     """One node cannot write its log because its files may not grow. It acknowledges no more writes and does not try
     again. Its log (once per shard), a metric and /health/ready show this. The others store what it coordinates. After a
@@ -83,6 +84,7 @@ def test_failed_log_write(configured):
         assert n3.value(f"before/{i}", consistency="strong") == b"v" * 500
 
 
+@pytest.mark.slow
 def test_failed_log_ends_a_compaction(configured):
     """No job begins after the log has failed. So an operator's compaction that is under way fails, and does not run for ever."""
     cluster = configured({"storage.compaction_bandwidth": "1KiB/s"}, nodes=1)

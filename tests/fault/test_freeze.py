@@ -53,6 +53,7 @@ def test_frozen_node(configured, victim):
     until(replicas_equal(cluster, load.keys), "all replicas agree")
 
 
+@pytest.mark.slow
 def test_frozen_twice_quickly(configured):
     """A node pauses for less than the failure detector's limit. No request on the others fails, and the node serves
     requests directly after each pause."""

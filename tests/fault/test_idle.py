@@ -42,6 +42,7 @@ def test_idle(cluster):
         assert len(os.listdir(f"/proc/{node.pid}/fd")) <= descriptors[i] + 8, "descriptors grow"
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_idle_nodes_work_for_each_other(cluster):
     """Without any request, the nodes detect the death and return of a node, and deliver its missed writes. The test
@@ -61,6 +62,7 @@ def test_idle_nodes_work_for_each_other(cluster):
         until(lambda: n3.value(f"missed/{i}", consistency="eventual") == b"v", "a hint arrives")
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_idle_alone(cluster):
     """The same while two nodes are down: the remaining node does not dial them too often, and logs each fault once."""

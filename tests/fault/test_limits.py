@@ -152,6 +152,7 @@ def test_health_on_a_connection_that_has_rested(configured):
         assert statistics.median(seconds() for _ in range(51)) < 0.15
 
 
+@pytest.mark.slow
 def test_a_rest_is_not_the_delay_of_the_client(configured):
     """A write that has come whole, and rests for longer than limits.header_timeout, gets its 503 and keeps its connection."""
     with full_node(configured) as (cluster, _, late):
@@ -165,6 +166,7 @@ def test_a_rest_is_not_the_delay_of_the_client(configured):
             assert statuses(late, 1) == [503]
 
 
+@pytest.mark.slow
 def test_a_stall_is_not_the_delay_of_the_client(configured):
     """The node stands still for longer than limits.header_timeout, while the ends of a handshake and of a head wait in its sockets.
     Both clients are served."""
@@ -459,6 +461,7 @@ def greeted_by(node, other):
     return False
 
 
+@pytest.mark.slow
 def test_strangers_on_the_peer_port(cluster, request):
     """Connections to the peer port that send no HELLO are closed after a timeout. Until then they do not exclude real peers, however many
     there are."""
@@ -520,6 +523,7 @@ def full_everywhere(cluster, name, state="full"):
         until(lambda: storage_states(node)[name] == state, f"{node.name} knows that {name} is {state}")
 
 
+@pytest.mark.slow
 def test_alarm_refusal_recovery():
     """The disk of one node fills up. First there is an alarm (S144). Then the node refuses new values, and continues
     reads and deletes (S142) and merges (S143). The others know this, and the cluster's writes do not fail (S141). With
@@ -565,6 +569,7 @@ def test_alarm_refusal_recovery():
         assert n3.pid == pid, "no restart"
 
 
+@pytest.mark.slow
 def test_two_disks_full():
     """S141-S145: too few nodes have space for a write, so every node answers 507 before it sends the write, and nothing
     is stored. When one disk has space again, writes work without a restart."""
@@ -591,6 +596,7 @@ def test_two_disks_full():
         assert [node.pid for node in cluster.nodes] == pids
 
 
+@pytest.mark.slow
 def test_start_on_a_full_disk():
     """A node that starts with less free space than its reserve counts as full from its first answer on, and serves
     reads."""

@@ -10,7 +10,8 @@ import pytest
 from harness.backups import SIBLINGS, command, make_table, refusal, run, stored_rows, write
 from harness.cluster import Cluster, Node, each, until
 from harness.engines import flush, stats
-from harness.mishaps import wait_ready
+from harness.mishaps import set_clock, wait_ready
+from harness.proxy import Doors
 from harness.recovery import SHORT_MARGIN, Load, Repository, as_text, moment, pass_margin, pass_time, values
 from harness.settings import NO_DEATH, SHORT_DEATH, SHORT_TIMEOUT
 
@@ -175,6 +176,35 @@ def test_lost_logs_count_together_only_within_a_margin(cluster, tmp_path):
     later = moment()
     assert repository.log(code=4).stderr.count("has left the cluster with its change log") == 2
     assert "has left the cluster" in repository.refusal("default", later)
+
+
+@pytest.mark.slow
+def test_each_log_is_read_from_its_own_node_although_the_first_url_hangs(cluster, tmp_path):
+    repository = Repository(cluster, tmp_path)
+    repository.create()
+    for page in range(12):
+        assert cluster.nodes[0].put(f"k{page}", os.urandom(600_000), w=3).ok
+    with Doors(cluster) as doors, Doors(cluster) as frozen:
+        frozen.follow(frozen.hold)
+        line = command("log", "--to", tmp_path, cluster=cluster, nodes=[frozen.proxies[0], *doors.proxies])
+        subprocess.run(line, check=True, timeout=29)  # a request times out after 30 s
+        pages = [request.query["member"] == request.proxy.nodes[0].name for request in doors.seen("GET") if request.route == "log"]
+    assert len(pages) > 30 and pages.count(False) <= 6
+
+
+@pytest.mark.slow
+def test_a_batch_from_a_clock_that_was_ahead_covers_no_later_write(tmp_path):
+    with Cluster(1) as cluster:
+        node, repository = cluster.nodes[0], Repository(cluster, tmp_path)
+        repository.create()
+        set_clock(node, 3_600_000)
+        repository.log()
+        set_clock(node, 0)
+        until(lambda: node.request("GET", "/admin/v1/inventory").json()["time_ms"] < (time.time() + 60) * 1000, "the clock is correct")
+        write(node, "default", {"k": b"1"})
+        when = moment()
+        repository.log()
+        assert repository.values("default", when) == {"k": [b"1"]}
 
 
 @pytest.mark.slow

@@ -97,6 +97,7 @@ def test_new_address(cluster):
     n1.start()
 
 
+@pytest.mark.slow
 def test_wiped_directory(cluster):
     """A node returns with an empty directory while another one is down. It must not count as a replica that has never had data,
     because a quorum with it would deny acknowledged writes. When the other one is back, it gets its data."""

@@ -181,6 +181,7 @@ def refused(answer):
     return answer.status_code == 503 and problem["write_outcome"] == "not_applied"
 
 
+@pytest.mark.slow
 def test_nodes_that_do_not_answer(configured):
     """S155: two of three nodes stand still. Soon the third one refuses writes at once; it does not let them wait for a timeout with an
     unknown outcome, as it does with the first one, whose 504 counts the replicas. When the two go on, it asks them again."""

@@ -85,18 +85,19 @@ KUBERNETES, AARCH64 = "tests/packages/test_kubernetes.py", "tests/packages/test_
 STRUCTURE = Step("structure", "tools/check_structure.sh", ("quick programs",))
 UNIT_QUICK = unit("unit-quick", "quick")
 UNIT = unit("unit", "dev")
+SIM_FEW = Step("sim-few", "tools/test_sim.sh few", ("quick programs",))
 LINT = Step("lint-all", "./dev lint", ("quick programs",), LINTERS)
 
-DEFAULT = [STRUCTURE, UNIT_QUICK, Step("sim-quick", "tools/test_sim.sh default", ("quick programs",)),
-           suite("processes", FOLDERS, IN_DEFAULT, "quick")]
+DEFAULT = [STRUCTURE, UNIT_QUICK, SIM_FEW, suite("processes", FOLDERS, IN_DEFAULT, "quick")]
 # Sanitizers make a test more than twice as dear, so `full` gives them only the tests that are most likely to meet a memory fault.
 ADDED_BY_FULL = {
     "lint": [Step("lint-quick", "RF_ANALYZER=off ./dev lint", ("quick programs",), LINTERS)],
     "unit": [UNIT],
     "corpora": [Step("corpora", "tools/test_fuzz.sh replay", ("dev fuzzers",))],
     "bad-input": [suite("bad-input", FOLDERS, f"(bad_input or smoke) and {WITHOUT_TOOLS}")],
+    "sim-quick": [Step("sim-quick", "tools/test_sim.sh default", ("quick programs",))],
     "sim-commit": [Step("sim-commit", "tools/test_sim.sh commit", ("quick programs",))],
-    "slow": [suite("slow", FOLDERS, BEYOND_DEFAULT, "quick", tools=CLUSTER_TOOLS)],
+    "slow": in_parts(2, "slow", FOLDERS, BEYOND_DEFAULT, "quick", "", CLUSTER_TOOLS),
     "without-keys": [without_keys("without-keys", FAULTY_PLUGINS, "quick")],
     "samples": [on_engine(f"sample-{engine}", engine, "sample", "quick") for engine in ENGINES],
 }
@@ -135,7 +136,7 @@ ADDED_BY_RELEASE = {
 FULL = DEFAULT + [step for steps in ADDED_BY_FULL.values() for step in steps]
 # Each other step of `full` has one here that runs the same tests and more.
 RELEASE = [*DEFAULT, UNIT] + [step for steps in ADDED_BY_RELEASE.values() for step in steps]
-CHECK = [LINT, UNIT_QUICK, Step("sim-few", "tools/test_sim.sh few", ("quick programs",)), suite("smoke", FOLDERS, f"smoke and {IN_DEFAULT}", "quick")]
+CHECK = [LINT, UNIT_QUICK, SIM_FEW, suite("smoke", FOLDERS, f"smoke and {IN_DEFAULT}", "quick")]
 
 GROUPS = {**{step.name: [step] for step in FULL + RELEASE + CHECK}, **ADDED_BY_FULL, **ADDED_BY_RELEASE,
           "sanitized": [UNIT, *(step for group in ("abi", "cluster", "fault") for step in ADDED_BY_RELEASE[group])],

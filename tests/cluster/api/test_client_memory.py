@@ -88,6 +88,7 @@ def send_all(one, data):
     return sent
 
 
+@pytest.mark.slow
 def test_bodies_of_strangers(node, connect):
     """A client without a credential cannot make the node keep a body of any length."""
     body = b"x" * 8 * MB
@@ -143,6 +144,7 @@ def test_answers_that_nobody_reads(node, connect):
     one.close()
 
 
+@pytest.mark.slow
 def test_many_clients_that_do_not_read(node, connect):
     """Many clients that do not read their answers stay within the budget together and are disconnected. Other clients
     are served."""
@@ -274,6 +276,7 @@ def test_heads_in_small_pieces(node, connect):
     assert statistics.median(seconds("head") / seconds("body") for _ in range(5)) < 2
 
 
+@pytest.mark.slow
 def test_listings_that_wait(node, connect):
     """The state of pipelined listings counts in the budget, also before they begin."""
     listing = f"GET /api/v1/tables/default/items HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {node.cluster.token}\r\n\r\n"

@@ -85,6 +85,7 @@ def test_answers_of_replicas(shared):
     until(asks_one, "one replica is asked")
 
 
+@pytest.mark.slow
 def test_storage_that_was_read():
     """`explain` shows where the row was found: first in the memtable, then in a file, then in the row cache. It counts
     files that were skipped by Bloom filter or version."""
@@ -118,6 +119,7 @@ def test_storage_that_was_read():
         one.close()
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_a_killed_node_is_named_with_its_hint(cluster):
     """S23, S40, S106: with one replica dead, `explain` shows it, its hint and the hint's holder. With two dead, the 503
@@ -146,6 +148,7 @@ def test_a_killed_node_is_named_with_its_hint(cluster):
         assert done.returncode == 1 and "n2: not asked, dead, believed dead" in done.stderr
 
 
+@pytest.mark.slow
 def test_silent_replicas_are_named(cluster):
     """S36: the 504 of a write that times out names the replicas that stored it and those that did not answer."""
     for node in cluster.nodes:  # a slow machine must not turn a silent node into a dead one

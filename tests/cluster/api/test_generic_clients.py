@@ -70,6 +70,7 @@ def test_large_integers_have_64_bits_in_the_openapi_document(shared):
     assert integers and [one for one in integers if one.get("format") != "int64" and one.get("maximum", 2**31) >= 2**31] == []
 
 
+@pytest.mark.slow
 def test_one_connection_carries_thousands_of_requests(shared):
     """The JDK's client fails at the limit, instead of waiting or opening another connection."""
     one = Http2(shared.nodes[0])

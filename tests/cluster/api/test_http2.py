@@ -35,6 +35,7 @@ def client(node):
 
 # ---- The same answers -----------------------------------------------------------------------
 
+@pytest.mark.slow
 def test_events_beside_other_requests(node):
     """Events flow in a stream while the connection serves other requests. A reader without a window holds up nobody, and
     learns afterwards that it has missed events. A stream that is cancelled frees its place."""
@@ -122,6 +123,7 @@ def test_a_thousand_requests_on_one_connection(node):
     assert len({stream for pair in streams for stream in pair}) == 2000  # numbers of one connection
 
 
+@pytest.mark.slow
 def test_large_values(node):
     """S3: large values in both directions at the same time; some without a Content-Length."""
     values = [os.urandom(MB * size) for size in (8, 1, 3, 5)]
@@ -180,6 +182,7 @@ def ends(one, send, most):
     return True
 
 
+@pytest.mark.slow
 def test_rapid_reset(node):
     """A client that cancels each of its requests at once is disconnected (CVE-2023-44487). One that cancels fewer than every
     second one is not."""
@@ -197,6 +200,7 @@ def test_rapid_reset(node):
     assert node.get("none").status_code == 404
 
 
+@pytest.mark.slow
 def test_watches_that_are_given_up():
     """A client may cancel any number of requests that wait, and have as many at a time as http.max_streams says."""
     with one_node() as own:
@@ -228,6 +232,7 @@ def test_floods_of_frames(node):
     one.close()
 
 
+@pytest.mark.slow
 def test_a_client_without_a_window(node):
     """Answers that a client does not take stay within the limits of a connection, and others are served."""
     assert node.put("wide", b"x" * MB).status_code == 201
@@ -246,6 +251,7 @@ def test_a_client_without_a_window(node):
     until(lambda: node.metric("ringfort_client_memory_bytes") == 0, "nothing is held")
 
 
+@pytest.mark.slow
 def test_heads_count_in_the_budget():
     """A stranger opens streams with large heads, and sends no bodies. The node refuses them when limits.client_memory is used up."""
     with one_node({"limits.client_memory": "32MiB", "limits.header_timeout": "10m"}) as own:
@@ -269,6 +275,7 @@ def test_heads_count_in_the_budget():
         until(lambda: node.metric("ringfort_client_memory_bytes") == 0, "nothing is held")
 
 
+@pytest.mark.slow
 def test_slow_body():
     """A body that does not come in time ends with 408, and other requests of the connection are served."""
     with one_node({"limits.header_timeout": "1s", "limits.body_timeout": "1s"}) as own:
@@ -280,6 +287,7 @@ def test_slow_body():
         one.close()
 
 
+@pytest.mark.slow
 def test_drain(node):
     """A node that stops answers what is under way, and sends the client away (GOAWAY)."""
     one = Http2(node)

@@ -82,6 +82,7 @@ def test_a_busy_leader_stays_on_the_first_page(four):
     assert len(seen) == 100
 
 
+@pytest.mark.slow
 def test_pages_pass_many_stale_entries(four):
     node = four.nodes[2]
     make_table(node, "queue", "indexes: {by_status: /status /n}\n")
@@ -150,6 +151,7 @@ def test_roles_need_to_read_all_that_a_query_covers(four):
     assert statuses == {"reader": [200] * 3, "writer": [403] * 3, "ann": [403, 200, 403], "part": [403] * 3, "other": [403] * 3}
 
 
+@pytest.mark.slow
 def test_a_rate_limit_counts_the_items(four):
     """A page ends early when the limit is reached, and the pages together still have all items."""
     node = four.nodes[0]

@@ -66,6 +66,7 @@ def check_range(cluster, table, model, prefix, start=b"", end=b"", **params):
             assert [base64.b64decode(item["value"]) for item in items(*pages)] == [model[key] for key in keys(*pages)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["storage-lsm", *SHIPPED])
 def test_ranges_match_a_sorted_model(four, engine):
     """Rows lie in memory and in two flushes, with runs of deletes, extreme bytes, and keys on both sides of LMDB's limit."""
@@ -171,6 +172,7 @@ def test_cursors_keep_to_the_role(four):
             assert not any(b"secret" in bytes.fromhex(one.get("cursor", "")) for one in pages)
 
 
+@pytest.mark.slow
 def test_watches(four):
     """The latest items of a group too large for a page are watched, beside more than 64 other groups. A wait of 19 s ends before
     the node reads again by itself, so only a notice can bring the answer."""

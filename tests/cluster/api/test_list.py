@@ -74,6 +74,7 @@ def test_wrong_parameters(shared):
     assert node.request("GET", ITEMS, headers={"Accept": "text/html"}).status_code == 406
 
 
+@pytest.mark.slow
 def test_export_and_import(cluster, tmp_path):
     """An export, imported into an empty cluster's table, gives the same items."""
     n1, n2, n3 = cluster.nodes

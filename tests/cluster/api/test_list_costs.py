@@ -45,6 +45,7 @@ def test_a_round_for_each_partition(five):
     assert PARTITIONS <= steps(five) - before <= PARTITIONS + 8
 
 
+@pytest.mark.slow
 def test_values_stay_at_the_replicas(five):
     """Keys without values, and a prefix with values, move a small part of the table's 4 MiB. Versions are those of single reads, also
     for timestamps of clients, where they depend on the value."""
@@ -110,6 +111,7 @@ def test_watchers_share_their_reads(five):
     assert steps(five) - before < 20 * PARTITIONS
 
 
+@pytest.mark.slow
 def test_watchers_end_on_time_behind_a_slow_read(five):
     """A write makes one watcher of each of the two threads read, and that read hangs. The others get their 304 when their time is over,
     and not the error of that read after 20 s."""

@@ -113,6 +113,7 @@ def test_listings(shared):
     assert n1.request("GET", path, params={"prefix": "set/", "wait": "1s", "cursor": "04010000000000000000"}).status_code == 400
 
 
+@pytest.mark.slow
 def test_dead_nodes(cluster):
     """D25: the replicas that had promised a notice die, and return: the change comes all the same. A node that stops ends its waits."""
     n1, n2, n3 = cluster.nodes

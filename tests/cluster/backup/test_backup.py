@@ -69,6 +69,7 @@ def test_rows_come_back_as_they_were(site, node, tmp_path):
     assert node.value("visits", table="counts", consistency="strong") == b"7"
 
 
+@pytest.mark.slow
 def test_expired_items_stay_away(site, node, tmp_path):
     make_table(node, "sessions")
     write(node, "sessions", {"stays": b"v"})
@@ -100,6 +101,7 @@ def test_a_later_backup_stores_the_difference(site, node, tmp_path):
     assert stored_rows(node, "newest") == stored_rows(node, "t") != before == stored_rows(node, "oldest")
 
 
+@pytest.mark.slow
 def test_prune_keeps_what_later_backups_need(site, node, tmp_path):
     make_table(node, "t")
     make_table(node, "gone")
@@ -121,6 +123,7 @@ def test_prune_keeps_what_later_backups_need(site, node, tmp_path):
     assert stored_rows(node, "again") == stored_rows(node, "t")
 
 
+@pytest.mark.slow
 def test_a_dropped_table_comes_from_the_last_backup_that_has_it(site, node, tmp_path):
     """--at takes the times that `backup ls` prints."""
     make_table(node, "t")
@@ -143,6 +146,7 @@ def test_a_dropped_table_comes_from_the_last_backup_that_has_it(site, node, tmp_
     assert "no backup with a table 't' that had ended by 2020" in said
 
 
+@pytest.mark.slow
 def test_shares(site, node, tmp_path):
     """The last share to end finishes the backup, and opens the table. Until then nobody can use or redefine it."""
     make_table(node, "t", "durability: none\n")
@@ -192,6 +196,7 @@ def test_a_definition_must_fit_the_rows(site, node, tmp_path):
     assert "max_ttl: 1h" in definition(node, "t")
 
 
+@pytest.mark.slow
 def test_roles_and_tokens(site, node, tmp_path):
     """The right `backup` is enough for create, and for nothing else. No restore brings revoked tokens back."""
     make_table(node, "t")
@@ -221,6 +226,7 @@ def test_roles_and_tokens(site, node, tmp_path):
     assert "the token saver is not restored" in done.stderr and status("saver") == 401
 
 
+@pytest.mark.slow
 def test_a_new_cluster_does_not_hide_the_lost_one(site, node, tmp_path):
     """Its timer has made a backup without items before anybody restored it. A token that only a file can have stops nothing."""
     with Cluster(1, start=False) as lost:
@@ -300,7 +306,7 @@ def new_site():
 
 @pytest.mark.scenario
 @pytest.mark.parametrize("kind", ["plain", "encrypted"])
-@pytest.mark.parametrize("kept", ["1", *(pytest.param(one, marks=pytest.mark.slow) for one in ("f701b920", "2", "8fd73e1c")), "c3cc3f2f"])
+@pytest.mark.parametrize("kept", [*(pytest.param(one, marks=pytest.mark.slow) for one in ("1", "f701b920", "2", "8fd73e1c")), "c3cc3f2f"])
 def test_a_kept_repository(new_site, tmp_path, kept, kind):
     """tests/stored/README.md says what it has."""
     site, node = new_site, new_site.nodes[0]

@@ -200,6 +200,7 @@ def test_known_rows_come_as_names(site, relay, tmp_path):
         site.ask(node, "table", "drop", table)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("named", [True, False])
 def test_an_interrupted_create_does_not_begin_again(site, relay, tmp_path, named):
     """With its name it does not read again what it has; without, it does not store that again."""
@@ -287,6 +288,7 @@ def test_a_table_that_was_made_again_does_not_count_as_restored(site, relay, for
     assert all_rows(node) == rows
 
 
+@pytest.mark.slow
 def test_a_running_backup_outlives_another_one_and_a_prune(site, relay, tmp_path):
     def overtake():
         run("create", "--to", tmp_path, "--full", cluster=site)

@@ -26,6 +26,7 @@ def sound(site, tmp_path_factory):
     return place
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["catalog", "format", "file"])
 def test_monday_does_not_pass_for_tuesday(site, sound, tmp_path, way):
     place = shutil.copytree(sound, tmp_path / "repository")
@@ -46,6 +47,7 @@ def test_the_format_cannot_be_lowered(site, sound, tmp_path):
     assert "wrong encryption key" in refusal("verify", "--from", place, *site.key)
 
 
+@pytest.mark.slow
 def test_shares_that_begin_a_repository_agree_on_a_salt_of_its_own(site, sound, tmp_path):
     each(lambda share: run("create", "--to", tmp_path, "--name", "n", "--share", f"{share}/2", *site.key, cluster=site), [1, 2])
     assert backup("verify", "--from", tmp_path, *site.key)["backups"][0]["items"] == 1

@@ -54,6 +54,7 @@ def test_a_mistake_is_undone(node, repository):
     assert stored_rows(node, repository.restore("orders", "latest")) == stored_rows(node, "orders")
 
 
+@pytest.mark.slow
 def test_counters_and_siblings(node, repository):
     make_table(node, "counts", COUNTERS)
     make_table(node, "carts", SIBLINGS)
@@ -70,6 +71,7 @@ def test_counters_and_siblings(node, repository):
     assert states[-1][1]["k0"] == [b"10"] and states[-1][2]["k0"] == [b"1", b"2", b"3", b"4"]
 
 
+@pytest.mark.slow
 def test_times_outside_the_intervals_are_refused(node, repository):
     early = moment()
     name = repository.create("--table", "default")
@@ -97,6 +99,7 @@ def test_the_log_needs_a_backup(repository, tmp_path):
     assert abs(int(metrics.read_text().split()[-1]) - time.time()) < 60
 
 
+@pytest.mark.slow
 @pytest.mark.bad_input
 def test_times_as_people_type_them(node, repository):
     repository.create("--table", "default")
@@ -138,6 +141,7 @@ def test_dropped_and_new_tables(node, repository):
     assert "no backup with a table 'young'" in repository.refusal("young", later)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("successor", ["empty", "dropped", "replaced"])
 def test_a_replacement_between_two_runs_ends_the_interval(tmp_path, successor):
     """The node restarts before `backup log` runs, and by then the second table of the name may be gone too."""
@@ -164,6 +168,7 @@ def test_a_replacement_between_two_runs_ends_the_interval(tmp_path, successor):
         assert repository.values("t", "latest" if successor == "replaced" else before) == {"old": [b"1"]}
 
 
+@pytest.mark.slow
 def test_changed_and_excluded_tables(node, repository, tmp_path):
     for name, text in (("left", ""), ("brief", "max_ttl: 1h\n")):
         make_table(node, name, text)
@@ -186,6 +191,7 @@ def test_changed_and_excluded_tables(node, repository, tmp_path):
     assert repository.values("brief", after, "--definition", tmp_path / "brief.yaml") == {"early": [b"1"], "long": [b"1"]}
 
 
+@pytest.mark.slow
 def test_client_timestamps(node, repository):
     make_table(node, "dated")
     repository.create("--table", "dated")
@@ -201,6 +207,7 @@ def test_client_timestamps(node, repository):
     drop(node, "dated")
 
 
+@pytest.mark.slow
 def test_a_corrupt_archive_changes_nothing(node, repository):
     make_table(node, "kept")
     name = repository.create("--table", "kept")
@@ -226,6 +233,7 @@ def test_a_corrupt_archive_changes_nothing(node, repository):
     assert sorted(repository.values("kept", times[2], "--degraded")) == ["k0", "k2"]
 
 
+@pytest.mark.slow
 def test_a_corrupt_or_later_last_batch(node, repository):
     make_table(node, "last")
     repository.create("--table", "last")
@@ -241,6 +249,7 @@ def test_a_corrupt_or_later_last_batch(node, repository):
     assert "use a later release" in repository.log(code=1).stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("store", ["directory", pytest.param("s3", marks=pytest.mark.needs("moto"))])
 def test_into_a_new_cluster(tmp_path, store, request):
     """The repository is encrypted. A token that was revoked after the backup stays unusable."""
@@ -277,6 +286,7 @@ def test_into_a_new_cluster(tmp_path, store, request):
         assert new.nodes[0].request("GET", "/admin/v1/tokens", headers={"Authorization": f"Bearer {token}"}).status_code == 401
 
 
+@pytest.mark.slow
 def test_a_restore_of_all_tables(tmp_path):
     """One table is excluded from the archive, one was replaced, and one existed only between two runs."""
     with Cluster(1) as cluster:
@@ -336,6 +346,7 @@ def test_a_cluster_without_change_logs(tmp_path):
         assert "change log of n1 could not be read" in repository.refusal("default", "latest")
 
 
+@pytest.mark.slow
 def test_a_stored_archive(site, tmp_path):
     """tests/stored/README.md says what it has."""
     with tarfile.open(ROOT / "tests/stored/backups/log-1.tar.gz") as archive:

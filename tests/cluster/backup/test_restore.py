@@ -116,6 +116,7 @@ def test_new_owners_took_their_snapshots_before_the_move():
         assert served(cluster.nodes[5]) == len(KEYS)
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_former_owner_keeps_rows_for_a_member_that_starts_late():
     """n2 owns keys that only the snapshot of n1 has. n1 starts alone, and keeps them through a compaction."""
@@ -260,6 +261,7 @@ def test_member_without_a_snapshot_starts_empty(cluster):
     until(lambda: served(n3) == len(KEYS), "all rows are served")
 
 
+@pytest.mark.slow
 def test_member_that_no_other_snapshot_knows():
     """n1 took its snapshot before n2 was started, and is running when the restored n2 appears. One replica answers a strong read."""
     with one_node() as cluster:
@@ -296,6 +298,7 @@ def test_later_owner_that_was_not_restored():
         until(lambda: served(old[0], keys=keys) == len(keys) > 0, "the rows of the later owner are served")
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_snapshot_from_before_its_name_was_reused():
     with Cluster(nodes=1) as cluster:
@@ -336,6 +339,7 @@ def test_accepted_losses_gather_from_former_owners():
         assert served(n1, "once") == len(KEYS)
 
 
+@pytest.mark.slow
 def test_other_settings_are_refused():
     """A restored node does not start without its hash secret, or with another number of copies. With the right ones it has all rows."""
     with one_node() as cluster:
@@ -373,6 +377,7 @@ def test_other_settings_are_refused():
         assert served(node) == len(KEYS)
 
 
+@pytest.mark.slow
 def test_snapshot_of_a_dropped_table():
     """With the newer map of another snapshot, the node would delete the restored rows at its start."""
     with one_node() as cluster:

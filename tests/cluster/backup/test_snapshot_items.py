@@ -42,6 +42,7 @@ def contents(node, table):
     return {key: sorted((one["value"], "expires_at" in one) for one in item.get("siblings", [item])) for key, item in listed(node, table).items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table, conflict", [("plain", ""), ("carts", SIBLINGS), ("counts", COUNTERS)])
 def test_the_items_are_those_of_an_export(site, tmp_path, table, conflict):
     """Each key has rows in several files and on two of three nodes. One node's snapshot has a part of the keys, and says so."""

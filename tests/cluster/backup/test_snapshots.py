@@ -155,6 +155,7 @@ def test_restore_of_siblings(single):
     assert shown()[0] == ["both", "salt", "soap"]
 
 
+@pytest.mark.slow
 def test_acknowledged_before_is_in_it(single):
     """While clients write, a snapshot contains every write that was acknowledged before the request, and none that
     began after its answer."""
@@ -190,6 +191,7 @@ def test_acknowledged_before_is_in_it(single):
     assert all(node.value(f"w{i}") is None for i in range(after + 1, done[-1] + 1))
 
 
+@pytest.mark.slow
 def test_killed_while_it_is_taken(single):
     """After kill -9 directly behind the request there is a complete snapshot or none, and the data is unchanged
     (D15)."""
@@ -231,6 +233,7 @@ def test_damage_is_found_before_anything_is_restored(single):
     assert "parent" in run("storage", "restore", backup, "--data-dir", single.dir / "no/new", code=2).stderr
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_one_node_of_three(cluster):
     """n3 is restored from a snapshot while n1 and n2 have newer values. It answers nothing from its old data until that

@@ -520,6 +520,7 @@ def test_dev_trusts_only_its_own_directory(run, lonely, tmp_path):
     assert done.stdout == f"{strange}|{strange}/ca.crt|{lonely.token}"
 
 
+@pytest.mark.slow
 def test_tokens_stay_out_of_the_list_of_processes(run, lonely, tmp_path):
     """A token comes from a file or the environment. On the command line it works, with a warning."""
     for words in (("status",), ("bench", "--requests", "10", "--mix", "0:100", "--url", lonely.nodes[0].url)):

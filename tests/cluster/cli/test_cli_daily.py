@@ -232,6 +232,7 @@ def test_proxy(site, env):
     assert "a proxy is set" in run(proxied, "status", "--url", "https://db.invalid", code=69).stderr
 
 
+@pytest.mark.slow
 def test_each_command_has_an_example_with_its_own_options():
     overview = run({}, "--help").stdout
     groups = set(re.findall(r"(?m)^  ([a-z]+)\b", overview.partition("Setting up:")[2].partition("\noptions")[0])) - {"bench", "sim"}

@@ -116,6 +116,7 @@ REFUSED = {
 }
 
 
+@pytest.mark.slow
 def test_wrong_settings_are_refused_before_anything_is_made(dev):
     """The message names the wrong word, and not the good ones around it."""
     for word, reason in REFUSED.items():

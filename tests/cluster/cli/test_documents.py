@@ -46,6 +46,7 @@ ANNA = {"1": b'{"id":"1","name":"Anna","city":"Cork"}'}
 DEEP = "[" * 40 + "]" * 40
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content, items", [
     ("id,name,city\n1,Anna,Cork\n", ANNA),
     ('\ufeffsep=;\r\n"id";name;city;\r\n;;;\r\n1;"Anna";Cork;\r\n', ANNA),

@@ -58,6 +58,7 @@ def test_files_of_a_cluster(run, tmp_path):
     assert not any(secret.read_bytes() in files(moved).values() for secret in (site / "ca.key", site / "token"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("nodes", "replication"), [(1, [1, 1, 1]), (2, [2, 2, 2]), (40, [3, 2, 2])])
 def test_nodes_on_one_host(run, tmp_path, nodes, replication):
     made = json.loads(run("init", "c", *(f"n{i}=localhost" for i in range(nodes)), "--dir", "a b/c/", "-o", "json").stdout)
@@ -192,6 +193,7 @@ int rename(const char *from, const char *to) { static int n; if (++n == atoi(get
 """
 
 
+@pytest.mark.slow
 def test_an_interrupted_init_can_be_repeated(run, tmp_path):
     """It is stopped before each of its files. A finished directory is never overwritten."""
     with preloaded(tmp_path, STOP_AT_RENAME):

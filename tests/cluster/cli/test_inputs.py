@@ -56,6 +56,7 @@ def lifetime(node, key, **params):
 
 # ---- Table files
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name,plain", [
     ("capital-false", "replication: {weak: false}"), ("no", "replication: {weak: false}"),
     ("alias", "replication: {n: 3, write_quorum: 2, read_quorum: 2}"),

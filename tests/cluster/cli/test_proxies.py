@@ -80,6 +80,7 @@ def proxy(cluster, frame):
             server.shutdown()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("frame", [in_chunks, until_close])
 def test_all_commands(site, frame):
     with proxy(site, frame) as url:

@@ -68,6 +68,7 @@ def proxy(cluster, change):
             server.shutdown()
 
 
+@pytest.mark.slow
 def test_several_urls(site):
     """The next node gets a request when one cannot be reached. A command that concerns one node refuses to choose."""
     urls = [NOBODY, site.nodes[1].url]
@@ -88,6 +89,7 @@ def test_several_urls(site):
     assert "must be the only one" in run(site, "put", "k", "v", urls=[local, urls[1]], code=64).stderr
 
 
+@pytest.mark.slow
 def test_the_best_answer_of_all_tries(site, tmp_path):
     """The node that explains the failure is heard, wherever it stands among a dead node, one that starts, and a proxy's page."""
     def failing(code):
@@ -130,6 +132,7 @@ def test_writes_without_an_answer(site):
     assert other.value("m", table="once", consistency="strong") == b"5"
 
 
+@pytest.mark.slow
 def test_limits_only_delay(site):
     """S154, S156: a role's limit refuses whole requests, and a table's limit single operations of a batch. Import and export
     wait, and each counter counts once."""
@@ -172,6 +175,7 @@ def test_unknown_results_count_once(site):
     assert len(seen) >= 2 and exported(site, "unknown") == values
 
 
+@pytest.mark.slow
 def test_import_and_export_go_on(site):
     """Both stop at their second request, whose answer is replaced, and print a cursor. With it, each item is there once: also the
     counters of the second batch, which the node has performed, and whose times to live have become shorter."""
@@ -219,6 +223,7 @@ def test_import_is_interrupted(site):
     assert exported(site, "stopped") == {"a": "2", "b": "2", "d": "4"}
 
 
+@pytest.mark.slow
 def test_import_of_slow_input(site):
     """A batch is sent when the input pauses. A run that goes on cuts the same batch, wherever its own input pauses: counters count once."""
     def start(*words, **more):
@@ -250,6 +255,7 @@ def test_keys_only_where_needed(site):
     assert sorted(run(site, "get", "b", "--table", "carts", "--strong", code=3).stdout.split()) == ["1", "2"]
 
 
+@pytest.mark.slow
 def test_small_bodies(site):
     """With a low limits.max_value a node refuses large batches: the import sends smaller ones, and names the values that are too large.
     The node closes the connection after each refusal, which costs the import none of its tries."""

@@ -147,6 +147,7 @@ def test_a_change_is_not_returned_as_the_value(site):
         show(...[...items, await store.get("n", { consistency: "strong" })].map(({ value }) => `${value}`));""", table="counts") == ["", "", "10"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("later", "outcome"), [("RF-STARTING", "not_applied"), (None, "unknown")])
 def test_the_best_answer_of_all_tries(site, tmp_path, later, outcome):
     """Two nodes answer, or one does and the other closes the connection. The third is dead."""
@@ -166,6 +167,7 @@ def test_a_write_that_finds_no_ring_is_not_applied(site):
     assert [failed.value.write_outcome] == in_js == ["not_applied"]
 
 
+@pytest.mark.slow
 def test_js_leaves_a_connection_that_was_closed_while_it_was_busy(configured):
     cluster = configured(nodes=1)
     assert run_js(cluster, f"""

@@ -75,6 +75,7 @@ def output(site, *words, **more):
     return done.stdout
 
 
+@pytest.mark.slow
 def test_ranges(site, store):
     """All four ways to list give the same keys in the same order, also across pages."""
     async def listed(query):
@@ -96,6 +97,7 @@ def test_binary_keys(site, store):
     assert run_js(site, KEYS_JS + code, table="shop", route=True) == [texts[i:-1] for i in range(len(texts))]
 
 
+@pytest.mark.slow
 def test_mistakes(site, store):
     """Each refusal has the node's reason."""
     in_js = run_js(site, KEYS_JS + f"for (const [range] of {json.dumps(MISTAKES)}) show(await why(keys(range)));", table="shop")
@@ -128,6 +130,7 @@ def test_one_request_and_no_page_without_order(site, tmp_path):
         assert keys == ANN[:20] and "not in order" in message and len(asked) == 4
 
 
+@pytest.mark.slow
 def test_routes(site, store, monkeypatch):
     """The clients find the replicas that the nodes name, and send listings there."""
     node = site.nodes[0]

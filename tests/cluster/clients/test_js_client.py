@@ -32,6 +32,7 @@ def test_install(tmp_path):
     assert (tmp_path / "node_modules/ringfort/ringfort.d.ts").exists()
 
 
+@pytest.mark.slow
 def test_methods(shared):
     """Any bytes, conditions, errors of a batch, listings, and errors when nobody answers."""
     assert run(shared, """
@@ -156,6 +157,7 @@ def test_nodes_that_are_gone(shared):
     """, route=True) == ["1", True]
 
 
+@pytest.mark.slow
 def test_a_dead_node(cluster):
     """Requests go on through the other nodes, and updates count once."""
     cluster.nodes[1].kill()

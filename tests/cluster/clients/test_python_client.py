@@ -137,6 +137,7 @@ def test_close(shared):
     assert time.monotonic() - began < 15
 
 
+@pytest.mark.slow
 def test_many_watchers(shared):
     """D25: each has a connection, and so other requests find one."""
     keys = [f"py/many/{i}" for i in range(120)]

@@ -87,6 +87,7 @@ def test_forms_of_answers(connect, answer, connections):
         assert [call("get", "a").value for _ in range(3)] == [b"1"] * 3 and len(server.opened) == connections
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("answer", [CLOSE, OK[:-1] + CLOSE, b"SSH-2.0\r\n", b"HTTP/1.1 200 OK\r\nA: " + b"a" * (2 << 20), b""],
                          ids=["none", "cut", "not HTTP", "endless", "silent"])
 def test_a_write_without_a_key_is_sent_once(connect, answer):
@@ -120,6 +121,7 @@ def test_what_is_sent(connect):
         assert head.startswith(b"GET /store/api/v1/item?key=%C3%A4%20%26%2B%23%0D%0A&table=default ") and b"Authorization=Basic bWU6cEBzcw== " in head
 
 
+@pytest.mark.slow
 def test_large_values_and_strangers(shared, connect):
     call = connect(**options(shared, timeout=60))
     value = os.urandom(900_000)
@@ -203,6 +205,7 @@ def test_a_silent_address_of_a_name_is_overtaken(connect, monkeypatch):
             assert pool.submit(call, "get", "a").result(60).value == b"1"  # the kernel would give the first address up after two minutes
 
 
+@pytest.mark.slow
 def test_a_broken_write_spoils_no_other_connection(shared, tmp_path, connect):
     """One server closes its connection while a large body is being sent. The other one answers late, so that the client waits in a read."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)

@@ -29,6 +29,7 @@ def reports_of(make_loop, work):
     return reports + [str(one.message) for one in warned]
 
 
+@pytest.mark.slow
 @each_loop
 @pytest.mark.parametrize("stage", ["handshake", "response"])
 def test_a_lost_hedge_is_silent(shared, monkeypatch, make_loop, stage):

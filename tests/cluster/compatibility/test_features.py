@@ -163,6 +163,7 @@ def test_features_wait_for_the_last_member():
         assert readiness(third) != "ready"
 
 
+@pytest.mark.slow
 def test_a_table_file_waits_for_its_feature():
     """The map takes other table files at once, and one with a new setting only when n3 has the feature, too."""
     with Cluster(start=False) as cluster:

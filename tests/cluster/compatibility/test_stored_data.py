@@ -124,6 +124,7 @@ def test_directories(release):
         assert n1.log().count("event=upgrading") == (release == EARLY)
 
 
+@pytest.mark.slow
 def test_a_node_does_not_start_beside_an_old_seed():
     """The seed is a test server without features. `./dev soak releases` tries the real programs."""
     with Kept("8fd73e1c") as cluster:
@@ -138,6 +139,7 @@ def test_a_node_does_not_start_beside_an_old_seed():
         assert contents(n1.dir / "data") == before
 
 
+@pytest.mark.slow
 def test_a_converted_cluster_refuses_a_member_of_an_earlier_release():
     """Its hello is that of release 0.4.0, which cannot be told from an older one."""
     with Kept("8fd73e1c") as cluster:
@@ -232,6 +234,7 @@ def test_snapshots(release):
             assert status() == 200
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", MARKED)
 def test_verify(release):
     """Sound files are called sound. The one block that make.py has damaged on n2 of 6b3692d is found."""
@@ -245,6 +248,7 @@ def test_verify(release):
             assert contents(node.dir / "data") == before
 
 
+@pytest.mark.slow
 def test_former_placement_moves_nothing():
     """With the default placement of 6b3692d named in the table's file, no node gathers rows."""
     with Kept(EARLY) as cluster:
@@ -282,6 +286,7 @@ HOW_TO_PORT = "it was built for ABI 1.0, which this release does not load. Port 
 ON_REAL_RING = "candidates->name[0] == 'n'"  # as in make_abi1.py
 
 
+@pytest.mark.slow
 def test_a_plugin_of_abi_1_is_refused_until_it_is_replaced():
     """The directories are converted while the table lacks its placement, and the table is whole afterwards."""
     with Kept(EARLY) as cluster:
@@ -406,6 +411,7 @@ def test_ported_placements_at_the_first_start(restores):
         assert_items(cluster.nodes[0], cluster.expected["in_snapshots" if restores else "items"])
 
 
+@pytest.mark.slow
 def test_damaged_log_of_an_old_directory():
     """The upgrade writes a new log. What the old one has lost stays on record, and is copied from the other nodes."""
     with Kept(EARLY) as cluster:
@@ -417,6 +423,7 @@ def test_damaged_log_of_an_old_directory():
         assert_items(n1, {"pair": cluster.expected["items"]["pair"]})
 
 
+@pytest.mark.slow
 def test_refused_upgrade_changes_nothing():
     """Without its hash secret, or with a port that is in use, the node leaves the old files to the old release."""
     with Kept(EARLY) as cluster:
@@ -432,6 +439,7 @@ def test_refused_upgrade_changes_nothing():
             assert contents(data) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", [None, b"half written", "kept"])
 def test_refused_configuration_changes_nothing(state):
     """Also with plugins before whose loading a start is recorded, and whatever the file with that record holds."""
@@ -469,6 +477,7 @@ def with_format(data, start, at, value, end=None):
     return data
 
 
+@pytest.mark.slow
 def test_later_formats_are_refused_before_any_write():
     with one_node() as cluster:
         node = cluster.nodes[0]

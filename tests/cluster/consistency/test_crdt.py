@@ -150,6 +150,7 @@ def test_the_reason_of_a_refusal_reaches_every_coordinator(tables):
         assert {(one["status"], one["detail"][:19], one["write_outcome"]) for one in problems} == {(422, "send a whole number", "not_applied")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["set", "map"])
 def test_export_and_import_copy_large_values(tables, kind):
     """Values have more names, and longer ones, than a change in any order may have. A plain table gets the text as it is."""

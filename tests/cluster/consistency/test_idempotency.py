@@ -148,6 +148,7 @@ def test_the_longest_key_and_reads(shared):
     assert read.status_code == 200
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_the_coordinator_dies(cluster):
     """S151, S153: the node that accepted the write is killed, and a retry through another node is the same write."""
@@ -168,6 +169,7 @@ def test_the_coordinator_dies(cluster):
     assert put(n1, "x/0", "v0", "k0").json()["superseded"] is True
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 @pytest.mark.parametrize("flush", [False, True])
 def test_keys_survive_a_restart_of_all(cluster, flush):
@@ -187,6 +189,7 @@ def test_keys_survive_a_restart_of_all(cluster, flush):
     assert n1.value("r", consistency="strong") == b"two"
 
 
+@pytest.mark.slow
 @pytest.mark.settings(NO_DEATH, {"clock.max_ahead": "20ms"})
 def test_right_after_a_restart(cluster):
     """D17: a restarted replica follows only ballots above all promises of its earlier run, and these are ahead of the
@@ -203,6 +206,7 @@ def test_right_after_a_restart(cluster):
         assert {a.status_code for a in answers} == {201}, [a.text for a in answers]
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_TIMEOUT)
 def test_the_window_ends():
     """D17: after limits.idempotency_window the same key makes a new write."""

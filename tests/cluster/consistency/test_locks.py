@@ -39,6 +39,7 @@ def compete(cluster, clients, successes, turn):
     return len(won), sum(error.write_outcome == "unknown" for error in errors)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clients", [8, pytest.param(64, marks=pytest.mark.large)])
 def test_a_counter_with_a_ttl(four, clients):
     """Each success counts once, and no refused write does."""
@@ -65,6 +66,7 @@ def test_acquire_renew_release(four):
     compete(four, 8, 30, turn)
 
 
+@pytest.mark.slow
 def test_through_javascript(four):
     """The same counter with the other client."""
     code = """const count = async () => { for (let i = 0; i < 5; i++) await store.update("js", (old) => `${Number(old ?? 0) + 1}`, { ttl: 600 }); };

@@ -122,6 +122,7 @@ def test_too_many_siblings(carts):
     assert shown(get(node, "f", table="few")) == ["1234"]
 
 
+@pytest.mark.slow
 def test_values_above_the_limit_of_a_key(configured):
     """S3, D23: where limits.max_value is higher than all values of a key may have together, a larger value is too large. It
     is not one sibling too many, which a client would try to merge."""
@@ -183,6 +184,7 @@ def test_head_and_explain(carts):
     assert [one["outcome"] for one in written.json()["explain"]["replicas"]].count("stored") >= 2
 
 
+@pytest.mark.slow
 def test_nodes_that_were_apart_keep_all_values(configured):
     """S146, S159: what was written while a node was away, and what it had before, is there afterwards on every node."""
     cluster = configured(start=False)

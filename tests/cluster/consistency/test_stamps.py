@@ -193,6 +193,7 @@ def test_a_lost_answer_brings_no_value_back(story):
     assert story.stamped() == [True, True] and story.seen[0] == story.seen[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", ["a", ["b", "a", "c"]], ids=["put", "batch"])
 def test_a_passed_write_falls_back(story, call):
     story.steps = [story.overtaken]
@@ -205,6 +206,7 @@ def test_a_failed_second_batch_keeps_the_results_of_the_first(story):
     assert story.play(["b", "a"]) == ["ok", "unknown"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hours, outcome, tries", [(1, "not_applied", 2), (-1, "unknown", 1)])
 def test_a_wrong_time_permits_no_fallback_and_is_dropped(story, hours, outcome, tries):
     story.shift_us = hours * 3600 * 10**6
@@ -212,6 +214,7 @@ def test_a_wrong_time_permits_no_fallback_and_is_dropped(story, hours, outcome, 
     assert story.stamped() == [True] * tries + [False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lost", [0, 1])
 def test_the_table_is_made_anew_with_siblings(story, lost):
     """The write falls back, unless an earlier try is in doubt."""

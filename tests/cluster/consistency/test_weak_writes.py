@@ -24,6 +24,7 @@ def write_weakly(node):
     assert [(answer.status_code, answer.json().get("guarantee")) for answer in answers] == [(s, "eventual") for s in (201, 201, 200, 200, 201, 201)]
 
 
+@pytest.mark.slow
 def test_one_live_replica(site):
     """Through the API, batches, the command line and both clients. The other replicas get the writes when they return."""
     n1, n2, n3 = site.nodes
@@ -63,6 +64,7 @@ def test_frozen_replicas_are_not_waited_for():
             n2.thaw()
 
 
+@pytest.mark.slow
 def test_sloppy_cannot_be_added_but_tables_with_it_work(tmp_path):
     """A table file plays the stored definition. Its table can be changed, backed up and restored as it is."""
     file = tmp_path / "table.yaml"

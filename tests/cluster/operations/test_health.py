@@ -99,6 +99,7 @@ def test_alarm_of_another_node(four):
     judged(first, "healthy")
 
 
+@pytest.mark.slow
 def test_table_that_is_being_restored(four):
     """It is named, and nothing else suffers: the nodes are ready, and a repair ends without it."""
     first, second, *_ = four.nodes
@@ -176,6 +177,7 @@ def test_a_node_that_gets_its_lost_data_counts_once():
         assert re.findall(r'ringfort_member_up{member="n4"} (.)', first.request("GET", "/metrics").text) == ["1"]
 
 
+@pytest.mark.slow
 def test_a_first_start_names_its_seeds(configured):
     cluster = configured(start=False)
     first, _, third = cluster.nodes

@@ -2,6 +2,7 @@
 import json
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from harness.cluster import Cluster, until
 from harness.indexes import definition, found_keys, gate_index_files, index_states, problems, put_orders, query, table_command, wait_state
 from harness.tables import make_table
@@ -16,6 +17,7 @@ def flush(cluster):
         cluster.ask(node, "flush")
 
 
+@pytest.mark.slow
 def test_indexes_are_added_changed_and_dropped_on_a_live_table(shared):
     """When `table apply` returns, every node can answer queries, also for items that were written before."""
     first, _, third = shared.nodes
@@ -58,6 +60,7 @@ def test_signatures_depend_on_the_options_and_the_scope(shared):
     assert shared.nodes[0].request("DELETE", "/admin/v1/tables/signed").ok
 
 
+@pytest.mark.slow
 def test_backups_carry_indexes(shared, tmp_path):
     """A restore builds them from the items, also under another name."""
     first, second, _ = shared.nodes
@@ -91,12 +94,14 @@ def test_a_table_file_defines_indexes():
         assert found_keys(node, "filed", "by_total", {"/total": 1}) == ["k"]
 
 
+@pytest.mark.slow
 def test_apply_does_not_wait_for_a_dead_node(cluster):
     cluster.nodes[2].kill()
     said = table_command(cluster, "apply", "orders", BY_STATUS)
     assert "the state of the indexes on n3 is unknown" in said and "its indexes are built" in said, said
 
 
+@pytest.mark.slow
 def test_a_build_is_visible_until_it_ends(cluster):
     """While n3 has not built the index, `table apply` waits, `health` reports it, and no other replica may be stopped."""
     first, _, third = cluster.nodes

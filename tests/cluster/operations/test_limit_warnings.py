@@ -72,6 +72,7 @@ def test_dropped_tables_keep_their_names_and_incarnations():
         wait_for_usage(node, tables=2, table_names=4, table_incarnations=3)
 
 
+@pytest.mark.slow
 def test_a_former_member_counts_as_a_member_but_not_as_a_node():
     with Cluster(4, SMALL) as cluster:
         first = cluster.nodes[0]
@@ -90,6 +91,7 @@ def test_tokens_count_until_they_are_revoked():
         wait_for_usage(node, tokens=4)
 
 
+@pytest.mark.slow
 def test_warning_for_definition_files():
     """Comment lines do not count, but a comment at the end of a line does. Neither counts as an applied definition."""
     with Cluster(1, SMALL, start=False) as cluster:

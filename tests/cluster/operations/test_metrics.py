@@ -50,6 +50,7 @@ def test_counters_count(shared):
             assert all(after[name]["samples"][labels] >= value for labels, value in family["samples"].items()), name
 
 
+@pytest.mark.slow
 def test_counters_of_all_threads(shared):
     """Metrics contain every request that was answered before, also those that other threads served."""
     node = shared.nodes[0]

@@ -179,6 +179,7 @@ def test_certificates(by_hand):
     by_hand.stop(*NAMES)
 
 
+@pytest.mark.slow
 def test_rehearsal_on_one_machine(by_hand):
     script = by_hand.trial.replace("--data-dir", f"--port {by_hand.port} --data-dir")
     said = by_hand.run(f"""trap 'kill $(jobs -p); wait' EXIT

@@ -73,6 +73,7 @@ def power_cuts(check, folder, n, *options):
         yield check(LOG, *options, "--replay", "cut.case", code=None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault, cases, failed, rule, sentence", FAULTY, ids=[row[0].split()[0] for row in FAULTY])
 def test_faulty_engine(fault, cases, failed, rule, sentence, check):
     """The report names the rule, and the saved case gives the same report."""
@@ -116,6 +117,7 @@ def test_interrupted(tmp_path):
     assert not list(tmp_path.iterdir()) and not os.path.exists(f"/proc/{child}")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("style", STYLES)
 def test_every_way_to_sync_is_seen(style, check, tmp_path):
     for report in power_cuts(check, tmp_path, 4, f"style={style}"):

@@ -170,6 +170,7 @@ def test_crashes(four, sick, mood, restarts, tables):
         four.ask(sick, "plugin", "enable", plugin)
 
 
+@pytest.mark.slow
 def test_fails_on_all_nodes(four, sick):
     """The table is unavailable, and says so; no read claims that an item is absent."""
     for node in four.nodes:

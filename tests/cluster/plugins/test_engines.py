@@ -48,6 +48,7 @@ def test_mistakes_are_refused(shared, plugin, options, cause):
     assert answer.status_code == 422 and cause in answer.json()["detail"], answer.text
 
 
+@pytest.mark.slow
 def test_long_keys_and_large_values(shared):
     """Keys beyond LMDB's limit stay in table files, and a listing has both kinds."""
     node, items = shared.nodes[0], {"k" * size: b"%d" % size for size in (1, 502, 503, 2048)}
@@ -61,6 +62,7 @@ def test_long_keys_and_large_values(shared):
     shared.ask(node, "table", "drop", "long")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", SHIPPED)
 def test_expired_rows_leave_the_engine_by_themselves(shared, engine):
     node, table = shared.nodes[0], f"expiring-{engine}"

@@ -220,6 +220,7 @@ def test_hooks_by_apply():
         until(lambda: "ringfort_hook_running{" not in node.request("GET", "/metrics").text, "the hook has ended")
 
 
+@pytest.mark.slow
 def test_more_changes_than_a_node_has_hooks(world):
     """A node has at most 64 hooks at a time. Those that were changed or dropped do not count, and the last one gets the changes."""
     world.start()
@@ -236,6 +237,7 @@ def test_more_changes_than_a_node_has_hooks(world):
     assert node.metric("ringfort_hook_restarts_total") == 0
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount a small disk")
 def test_hook_that_fills_the_disk(world):
     """A hook whose files fill the disk is stopped before the node refuses values, so it costs no other table."""

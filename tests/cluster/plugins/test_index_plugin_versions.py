@@ -28,6 +28,7 @@ def loaded_copies(node):
     return {line.split("/memfd:")[1] for line in maps.splitlines() if "/memfd:index-byte" in line}
 
 
+@pytest.mark.slow
 def test_reload_keeps_the_format(cluster):
     """A new version with the same format takes over, and the old one is unloaded. Another format is rejected."""
     first = cluster.nodes[0]
@@ -81,6 +82,7 @@ def test_the_failures_of_all_indexes_are_added_up(cluster):
                      'ringfort_plugin_off{plugin="index-byte",table="t"} 0']
 
 
+@pytest.mark.slow
 def test_a_crashing_plugin_is_disabled_and_enabled(cluster):
     """Writes go on, and the count of failures survives a change of another setting."""
     first = cluster.nodes[0]
@@ -122,6 +124,7 @@ def test_a_disabled_plugin_does_not_keep_crashing_for_another_index(cluster):
         wait_state(first, "t", index, "ready")
 
 
+@pytest.mark.slow
 def test_health_reports_too_many_skipped_items(cluster):
     """Such a replica answers no queries, so `can-stop` does not count it, but only for tables with indexes."""
     first = cluster.nodes[0]
@@ -135,6 +138,7 @@ def test_health_reports_too_many_skipped_items(cluster):
     cluster.ask(first, "cluster", "can-stop", "n1", "--ignore-table", "t")
 
 
+@pytest.mark.slow
 def test_health_reports_other_terms_with_the_same_format(cluster):
     first = cluster.nodes[0]
     table_command(cluster, "apply", "t", FIRST)

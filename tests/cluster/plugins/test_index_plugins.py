@@ -21,6 +21,7 @@ def changed_template(folder, old, new):
     return compile_plugin(folder / "my-plugin.so", source.replace(old, new))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [["fields=/status /total"], ["fields=/tags/* /email", "fold_case=true"]])
 def test_check_accepts_index_json(options, tmp_path):
     report = check(PLUGINS / "index-json.so", *options, cwd=tmp_path)
@@ -34,6 +35,7 @@ def test_check_says_when_examples_are_missing(tmp_path):
     assert "the builds cannot be compared" in check(plugin, "--against", plugin, cwd=tmp_path, code=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault, finding", [("marked", "The crash is in obey_mark"), ("unstable", "the same call gives a different result"),
                                             ("quadratic", "FAILED    the time is linear"), ("no-match", "exactly one rf_match")])
 def test_check_finds_faults_of_indexes(fault, finding, tmp_path):
@@ -42,6 +44,7 @@ def test_check_finds_faults_of_indexes(fault, finding, tmp_path):
     assert finding in check(FAULTY, f"fault={fault}", "--replay", "index-faulty.case", cwd=tmp_path, code=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("statement, rule", [("if (in->value.size != 0 && in->value.data[0] == 255) return RF_FAILED;", "any value gets"),
                                              ("memcpy(rf_alloc(in->arena, in->value.size, 1), in->value.data, in->value.size); return RF_OK;",
                                               "a value of 64 MiB")])
@@ -50,6 +53,7 @@ def test_check_tries_more_than_the_examples(statement, rule, tmp_path):
     assert f"FAILED    {rule}" in run(BIN / "ringfort", "plugin", "check", plugin, cwd=tmp_path, code=1)
 
 
+@pytest.mark.slow
 def test_against_compares_sets_of_terms(tmp_path):
     """A repeated term is no change, but a different one is, even if no example shows it."""
     emit = "rf_term(out, in->value.data + start, at - start);"
@@ -66,6 +70,7 @@ def test_an_index_needs_both_operations(tmp_path):
     assert "its operation `query` is missing" in run("sh", "-c", '"$@" 2>&1', "sh", BIN / "ringfort", "plugin", "check", plugin, cwd=tmp_path, code=2)
 
 
+@pytest.mark.slow
 def test_geohash_tutorial(tmp_path):
     """The commands that build, check and change the plugin print what the page shows."""
     follow_guide(read("plugins/indexes.md"), tmp_path, ENV)

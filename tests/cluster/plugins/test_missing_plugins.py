@@ -196,6 +196,7 @@ def test_the_helper_stops_slowly(cluster):
     node.start()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("end", "write_is_first"), [("stop", True), ("stop", False), ("kill", True), ("kill", False)])
 def test_the_helper_stops_while_a_write_is_on_its_way(cluster, end, write_is_first):
     """n3 finds a write, and the end of its idle connection to the other node, in one turn of its loop. In either order the write goes to
@@ -217,6 +218,7 @@ def test_the_helper_stops_while_a_write_is_on_its_way(cluster, end, write_is_fir
     assert status == 201 and headers["ringfort-coordinator"] != node.name, body
 
 
+@pytest.mark.slow
 def test_waits_end(cluster):
     """A request that waits for a change costs the helper nothing any more when its client is gone, and gets an answer when the node
     stops."""

@@ -101,6 +101,7 @@ def test_check_accepts(plugin, tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plugin", ["plugins/hook-changelog", "test-plugins/hook-print"])
 def test_check_accepts_hooks(plugin, tmp_path):
     """Hooks without a fault pass the check."""
@@ -129,6 +130,7 @@ def test_check_takes_options(tmp_path):
     assert "purge_percent" in run(BIN / "ringfort", "plugin", "info", stl, cwd=tmp_path)
 
 
+@pytest.mark.slow
 def test_simulator_finds_a_failure(tmp_path):
     """`ringfort sim --plugin` runs clusters with the plugin, and any failure of a plugin ends the run."""
     for kind, bad in (("plugins/placement-simple", "bad-same-node"), ("plugins/compaction-stl", "bad-twice"),
@@ -172,6 +174,7 @@ def installed(tmp_path_factory):
     return prefix, {**os.environ, "PATH": f"{prefix}/bin:{os.environ['PATH']}"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["conflict", "compaction", "placement", "index", "hook"])
 def test_new_plugin_is_right(kind, installed, tmp_path):
     """What `plugin new` makes compiles without warnings, and passes the check."""

@@ -109,6 +109,7 @@ def replay(plugin, case, *options, code=1):
     return done.stdout + done.stderr
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("contained")
 def test_a_crash_in_memcpy_is_located_and_replayed(world):
     """The log has the plugin's frame and its last message, and the saved call crashes on the same line until the plugin is fixed."""

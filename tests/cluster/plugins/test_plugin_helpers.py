@@ -83,6 +83,7 @@ def test_a_crash_ends_no_node(configured):
     assert "\ncontained in separate processes: moody\n" in listed and "conflict-lww (shipped)" in listed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value, reason", [
     ("I", "SIGSEGV with address"), ("O", "SIGSEGV with address"), ("V", "it writes to a global or static variable"),
     ("L", "it exceeded its CPU time limit of 20 ms"), ("G", "it gives up")])
@@ -100,6 +101,7 @@ def test_the_limits_are_those_of_the_node(world, value, reason):
     assert node.put("k", "v", table="bad").ok and node.value("k", table="bad") == b"v"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_lost_helper_is_no_failure(world, how):
     """The kernel may kill a helper for its memory. A new one repeats the call, also one that is larger than a pipe's buffer."""
@@ -116,6 +118,7 @@ def test_a_lost_helper_is_no_failure(world, how):
     assert failures(node) == 0 and "event=plugin_helper_lost plugin=moody" in node.log()
 
 
+@pytest.mark.slow
 def test_helpers_live_as_long_as_their_plugin(world):
     """They outlast the SIGTERM that systemd sends to all processes of a service. A reload ends them, and so does the death of the node."""
     build(world.plugins)

@@ -181,6 +181,7 @@ def problem(node, table):
     return {one["name"]: one.get("problem", "") for one in node.status()["tables"]}[table]
 
 
+@pytest.mark.slow
 def test_a_conflict_plugin_under_load(world):
     """One command changes what all nodes and their hooks run. What `config reload` has set for the table stays."""
     first = world.nodes[0]
@@ -208,6 +209,7 @@ def test_a_conflict_plugin_under_load(world):
           any('"Yjp2"' in path.read_text() for path in world.dir.glob("n*/data/hooks/marked/*/files/*")), "a hook gets b:v")
 
 
+@pytest.mark.slow
 def test_a_refused_file_changes_nothing(world):
     """Each mistake is named with its node, and the nodes whose file is right keep the former version, too."""
     first, third = world.nodes[0], world.nodes[2]
@@ -415,6 +417,7 @@ def test_a_step_that_waits_for_the_plugin(world):
     load.verify()
 
 
+@pytest.mark.slow
 def test_a_join_that_waits_for_the_plugin():
     """After the reload, the new node copies the table before it lets the step end. The rows have no other replica."""
     with World(1) as world:

@@ -162,6 +162,7 @@ RF_PLACEMENT_PLUGIN("placement-liar", "1", .place = place);
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node,code", [("99", "RF_OK"), ("(uint16_t)in->n_nodes", "RF_OK"), ("0", "RF_FAILED")])
 def test_placement_answers_wrongly(world, node, code):
     """A wrong result disables the plugin for its table: status, log, health and answers have the reason. The other
@@ -179,6 +180,7 @@ def test_placement_answers_wrongly(world, node, code):
     assert world.node.put("k", "v").status_code == 201 and world.node.value("k", consistency="strong") == b"v"
 
 
+@pytest.mark.slow
 def test_leveled_table_beside_a_size_tiered_one(world):
     """S57, S58, S64, C3: a table uses compaction-leveled with its own options, and its merges write files of level 1.
     The other table uses the default, which has no levels. No row is lost."""

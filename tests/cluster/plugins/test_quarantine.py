@@ -42,6 +42,7 @@ def write_files(node, files):
         assert node.request("POST", "/admin/v1/flush").status_code == 200
 
 
+@pytest.mark.slow
 def test_quarantine(world):  # noqa: F811
     """A fault in `pick` harms no request. The plugin is switched off, also after kill -9, and log, status, metrics and
     `plugin ls` name plugin, table and operation. Meanwhile compaction-stl merges the files of the table."""
@@ -83,6 +84,7 @@ def test_quarantine(world):  # noqa: F811
     assert node.value("k", table="bad") == node.value("k") == b"v1"
 
 
+@pytest.mark.slow
 def test_a_fault_without_fences(world, tmp_path):  # noqa: F811
     """Without protection keys a fault of a trusted plugin ends the node. The next start leaves the plugin off, and nothing of the other
     table is lost."""
@@ -140,6 +142,7 @@ def test_constructor(world):  # noqa: F811
     world.compacted_by_default("plugin 'compaction-bad' is rejected", "it has constructors")
 
 
+@pytest.mark.slow
 def test_starts_that_fail(world):  # noqa: F811
     """After two starts that ended at once, the third one loads only the plugins of the server. The next loads all."""
     build(world, "")

@@ -29,6 +29,7 @@ def test_a_table_changes_its_update(three):
     assert apply(node, "version: 1\ntable: months\nconflict: {plugin: conflict-siblings}\n", "months").status_code == 409
 
 
+@pytest.mark.slow
 def test_siblings_of_an_earlier_plugin():
     """A table file may exchange conflict-siblings for conflict-lww. An update then begins with the latest sibling, and keeps its expiry."""
     with Cluster(4, start=False) as cluster:

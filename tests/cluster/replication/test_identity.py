@@ -54,6 +54,7 @@ def test_copied_directory(cluster):
     assert n1.value("k", consistency="strong") == b"after"
 
 
+@pytest.mark.slow
 def test_copy_runs_while_the_node_is_stopped(cluster):
     """A copy runs while n3 is stopped, and the cluster takes it for n3 at a new address. When n3 starts, it is refused
     as the second process. After the copy has ended, n3 starts and is alive for all nodes."""

@@ -40,6 +40,7 @@ def test_routes(shared):
     assert node.request("GET", PATH + "?table=default").status_code == 400
 
 
+@pytest.mark.slow
 def test_pause_and_resume(shared):
     """S131: comparisons stop and continue by command, and status, metrics and command line show it."""
     node = shared.nodes[1]

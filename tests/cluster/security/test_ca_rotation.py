@@ -191,6 +191,7 @@ def complete(operator):
     assert all(operator.verifies(name) and not operator.verifies(name, "old/ca.crt") for name in ("n1/node", "clients/app"))
 
 
+@pytest.mark.slow
 def test_a_rotation_keeps_revocations_and_expiry_dates(operator):
     """The other commands work at every stage."""
     def expiry():

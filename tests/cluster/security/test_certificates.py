@@ -150,6 +150,7 @@ def test_a_refused_certificate_is_explained(node, root, tmp_path):
     assert {flood.status() for _ in range(30)} == {401} and node.log().count("client_certificate_refused") <= 20
 
 
+@pytest.mark.slow
 def test_a_certificate_that_expires_soon_is_reported(node, root, tmp_path):
     """Also on a resumed session, and on a connection that was opened before the warnings begin."""
     now, hour, day = int(time.time()), 3600, 86400
@@ -224,6 +225,7 @@ def test_a_revoked_client_loses_its_open_connections(node, root, tmp_path):
     assert sessions[0].closed() and watcher.response(head=True)[0] == 304
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["has expired", "is revoked"])
 def test_a_link_ends_with_its_certificate(node, root, tmp_path, fault):
     end = int(time.time()) + 8 if fault == "has expired" else None

@@ -62,6 +62,7 @@ def test_messages_and_listings_are_text(site):
     assert is_text(node.log())
 
 
+@pytest.mark.slow
 def test_tokens_as_people_save_them(site, tmp_path):
     file = tmp_path / "token"
     for text in (f"{site.token}\n", f"\ufeff{site.token} \r\n", f"\n  {site.token}"):

@@ -79,6 +79,7 @@ def revoke(folder, cert):
     return folder / "crl.pem"
 
 
+@pytest.mark.slow
 def test_revoked_certificate(tmp_path):
     """tls.crl: after a reload, a certificate on the revocation list is refused and others are accepted. An invalid list
     is reported with its line and changes nothing."""

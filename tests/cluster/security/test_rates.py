@@ -101,6 +101,7 @@ def test_a_table_admits_or_throttles_a_batch_as_a_whole(shared):
     assert first.value("beside", consistency="strong") is None
 
 
+@pytest.mark.slow
 def test_a_large_batch_is_paid_back_in_time(shared):
     """A batch takes 100 seconds of a limit in advance. Its client obeys Retry-After, and the node keeps its share: the time that is
     left does not grow."""

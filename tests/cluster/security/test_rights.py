@@ -245,6 +245,7 @@ def test_waits_end_with_their_token(shared):
     assert answers[0].status_code in (304, 401)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["item", "prefix"])
 def test_waits_end_when_their_token_expires(shared, name):
     """A client that waits does not get what is written after the end of its token."""

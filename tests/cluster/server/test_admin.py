@@ -36,6 +36,7 @@ def get(node, path):
 
 # ---- What a node knows ----------------------------------------------------------------------
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_a_node_dies(cluster):
     """`nodes` shows a dead member, and `hints` the writes that wait for it. An item request that fails with 5xx is in the log
@@ -221,6 +222,7 @@ def test_events(lonely):
     assert node.request("HEAD", "/admin/v1/events").status_code == 200
 
 
+@pytest.mark.slow
 def test_events_end_with_the_token(lonely):
     """A token that is revoked, or expires, gets no further events."""
     node = lonely.nodes[0]

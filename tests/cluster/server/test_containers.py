@@ -61,6 +61,7 @@ def budgets(node):
     return [settings[name] for name in BUDGETS]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", CGROUPS)
 def test_budgets_follow_the_limit(node, version):
     with running(node, limited(node, version, 256 * MIB)):
@@ -74,6 +75,7 @@ def test_budgets_follow_the_limit(node, version):
         assert budgets(node) == ["256MiB", "256MiB", "64MiB", "64MiB"]
 
 
+@pytest.mark.slow
 def test_set_budgets_stay_and_the_largest_value_fits(node):
     """A sanitizer's own memory leaves no headroom for it."""
     with running(node, limited(node, "v2", (1024 if SANITIZED else 128) * MIB)):
@@ -89,6 +91,7 @@ def test_too_little_memory_is_refused(node):
     assert "allows 63 MiB of memory, and a node needs 64" in node.log()
 
 
+@pytest.mark.slow
 def test_a_value_that_would_not_fit_is_refused(node):
     """A compaction could never handle the first value. The second is within all budgets, but its copies are not within the memory."""
     with running(node, limited(node, "v2", 64 * MIB)):

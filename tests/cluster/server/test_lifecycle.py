@@ -129,6 +129,7 @@ def test_too_many_connections_from_one_address(own):
 
 # ---- Stop -----------------------------------------------------------------------------------
 
+@pytest.mark.slow
 def test_end_beside_a_client_that_does_not_read(own):
     """A client that reads no answer, or does not send its body, does not delay the end of the node."""
     node = own.nodes[0]
@@ -164,6 +165,7 @@ def test_drain(own):
     node.kill()  # without the drain_delay
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_drain_without_a_quorum(cluster):
     """A node that stops and cannot reach the other replicas answers RF-DRAINING, because other nodes may serve the
@@ -184,6 +186,7 @@ def test_drain_without_a_quorum(cluster):
     n1.kill()  # without the drain_delay
 
 
+@pytest.mark.slow
 def test_drain_answers_running_requests(cluster):
     """A write that waits for frozen replicas gets its answer while the node stops."""
     # The write must still wait when the signal comes, and must time out within the 10 s for which a stop waits.
@@ -230,6 +233,7 @@ def test_stop_answers_clients_that_wait_for_a_merge(own):
     assert len(node.value("big/0")) == 500_000
 
 
+@pytest.mark.slow
 def test_stop_after_clients_have_disconnected(own):
     """Clients ask for flushes, merges and reloads and disconnect while the node stops. The node exits in time without a
     memory leak (the fixture checks the sanitizer's report)."""
@@ -295,6 +299,7 @@ def serial(node):
     return ssl.get_server_certificate(("127.0.0.1", node.port), ca_certs=str(node.session.verify))
 
 
+@pytest.mark.slow
 def test_open_access(own):
     """With `auth: none` every client may use items and administration. With a tokens file each request needs a
     token."""
@@ -352,6 +357,7 @@ def replace(path, text):
     new.rename(path)
 
 
+@pytest.mark.slow
 def test_changed_files_are_noticed(own, tmp_path):
     """Certificates and tokens are reloaded automatically when their files are replaced or overwritten. A certificate
     without its key is logged once, and the old pair stays in use. Other settings do not change."""
@@ -532,6 +538,7 @@ def empty(folder, keep=()):
             path.rmdir() if path.is_dir() else path.unlink()
 
 
+@pytest.mark.slow
 def test_ready_has_the_reason(cluster):
     """S15: a node that waits for its seeds, and one that lost its cluster's state, are not ready, and /health/ready
     returns the reason. The second one becomes ready when a member has admitted it."""
@@ -578,6 +585,7 @@ def test_failed_start_has_a_reason(own, tmp_path, function, reason):
     assert code == 1 and reason in text.splitlines()[-1], text
 
 
+@pytest.mark.slow
 def test_ring_without_memory(own, tmp_path):
     """A node that finds no memory for its ring tries again, although no member changes. Method: the allocation of 257 tokens fails
     three times."""
@@ -596,6 +604,7 @@ def test_ring_without_memory(own, tmp_path):
     assert node.put("key", "value").status_code == 201
 
 
+@pytest.mark.slow
 def test_files_that_the_user_may_not_read(own):
     """When another user restored the files, the start is refused with the reason, and nothing changes. With the right
     owner or mode all data is available. (Root without its capabilities is also bound by file modes.)"""

@@ -8,6 +8,7 @@ from harness.edge import Raw
 from harness.tables import make_table
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("load", ["--keys 40000 --value-bytes 1000 --batch 50 --connections 4", "--keys 600 --value-bytes 65536 --connections 200"],
                          ids=["small", "large"])
 def test_memtables_and_the_logs_buffers_go_back_to_the_system(load):

@@ -167,6 +167,7 @@ def test_listen_binds_every_address_of_a_name(tmp_path):
         assert process.returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not has_ipv6(), reason="needs IPv6")
 @pytest.mark.parametrize("one_name", [True, False], ids=["one name", "a name for each"])
 def test_names_with_both_families(tmp_path, one_name):

@@ -23,6 +23,7 @@ def assert_whole(cluster, keys):
         assert "level=error" not in node.log() and "setting_fixed" not in node.log()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings, expected", [
     ([{}, {"node.threads": 9}, {}], 32),
     ([{"node.threads": 9}, {}, {"storage.partitions": 4}], 4),
@@ -95,6 +96,7 @@ def until_all_links_carry_values(cluster):
     until(all_carry_values, lambda: received(cluster, 1))
 
 
+@pytest.mark.slow
 def test_each_thread_has_its_own_link():
     """Also after the peer has died and returned."""
     with Cluster(2, {"node.threads": 6}) as cluster:
@@ -138,6 +140,7 @@ def test_a_thread_takes_little_memory():
     assert more < 14 * (4 << 20) or SANITIZED
 
 
+@pytest.mark.slow
 def test_tables_of_files_survive_new_partitions():
     """Their engines and hooks have started before the node knows its cluster. The hook sees no gap."""
     with Cluster(1, {"node.threads": 9, "plugins.allow_io": "true"}, start=False) as cluster:

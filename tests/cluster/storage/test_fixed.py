@@ -105,6 +105,7 @@ def test_a_directory_belongs_to_one_name(cluster):
     refused(n2, "belongs to the node n1")
 
 
+@pytest.mark.slow
 def test_nodes_that_differ_do_not_become_one_cluster(cluster):
     """Three empty nodes start for the first time, and n3 has a different n in its table file. They form no cluster, and all
     name the table in their logs and health endpoints. With the right file they form one."""

@@ -2,6 +2,7 @@
 import os
 import threading
 
+import pytest
 from harness.cluster import until
 from harness.edge import one_node
 
@@ -14,6 +15,7 @@ def drop_pages(node):
         os.close(fd)
 
 
+@pytest.mark.slow
 def test_cold_blocks_are_read_in_other_threads():
     """Reads of blocks that are not in memory return the right values, with many reads at a time and writes to the same
     keys in between. The metric proves that other threads did the reading."""

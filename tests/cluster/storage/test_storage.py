@@ -97,6 +97,7 @@ def test_flushes_rest_beside_clients():
         cluster.close()
 
 
+@pytest.mark.slow
 def test_a_major_compaction_rests_beside_clients():
     """At full speed it would take the disk and the processors from them, for hours on a large node."""
     with one_node({"storage.compaction": "off"}) as cluster:

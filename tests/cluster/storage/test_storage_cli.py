@@ -96,6 +96,7 @@ def test_missing_file_and_wrong_places(data, tmp_path):
     assert run("storage", "dump", tmp_path / "0000000000000001.sst").returncode == 2
 
 
+@pytest.mark.slow
 def test_dump(data):
     """`storage dump` prints the rows of logs and table files, and the edits of a manifest."""
     keys = set()
@@ -115,6 +116,7 @@ def test_dump(data):
     assert "log_secret" not in run("storage", "dump", data / "identity").stdout
 
 
+@pytest.mark.slow
 def test_table_files_are_as_documented(data):
     """`dump` returns the same rows as a reader written from the format's document, for files of users and of the node
     itself."""

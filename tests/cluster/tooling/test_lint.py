@@ -48,6 +48,7 @@ def test_files_are_listed_without_git(tmp_path):
     assert subprocess.check_output([script], text=True).split() == [".ci/run", "src/a.c", "tools/e.py", "tools/list_files.sh"]
 
 
+@pytest.mark.slow
 def test_clang_tidy_looks_again_only_at_what_a_change_touches(tmp_path):
     """A script in its place notes the files that it is given."""
     (tmp_path / "clang-tidy-22").write_text(f'#!/bin/sh\nfor file; do :; done\n[ "$file" = --version ] || basename "$file" >>{tmp_path}/seen\n')

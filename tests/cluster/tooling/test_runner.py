@@ -53,6 +53,7 @@ def project(tmp_path):
     return Project(tmp_path)
 
 
+@pytest.mark.slow
 def test_a_release_goes_on_until_the_sources_change(project):
     project.amend("steps", 'GROUPS["release"] = [Step("one", "echo one >>build/ran"), '
                            'Step("two", "echo two >>build/ran; [ -e build/go ] || sleep 600"), Step("three", "echo three >>build/ran; [ -e build/mended ]")]')
@@ -72,12 +73,14 @@ def test_a_release_goes_on_until_the_sources_change(project):
     assert project.noted("ran") == ["one", "two", "three"]
 
 
+@pytest.mark.slow
 def test_a_step_has_a_time_limit(project):
     project.amend("steps", 'GROUPS["default"] = [Step("endless", "sleep 600"), Step("next", "true")]')
     project.amend("runner", "LIMIT_S = 6")
     assert re.search(r"FAILED +endless .*not ended after.*\nok +next", project.run(code=1))
 
 
+@pytest.mark.slow
 def test_a_release_leaves_nothing_out(project):
     project.write("tests/tools.txt", "hammer | no-such-hammer | | borrow one\n")
     project.write("tests/cluster/test_a.py", 'import pytest\ndef test_a():\n    pytest.skip("needs root")\n')
@@ -87,6 +90,7 @@ def test_a_release_leaves_nothing_out(project):
     assert re.search(r"FAILED +skips .*\nFAILED +nails .*hammer is missing: borrow one", project.run("release", code=1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [1, -1])
 def test_a_release_repeats_tests_without_keys_only_if_the_machine_has_keys(project, key):
     with preloaded(project.path, f"int pkey_alloc(unsigned flags, unsigned rights) {{ return {key}; }}"):
@@ -103,6 +107,7 @@ def test_a_tool_that_is_too_old(project):
     assert re.search(r"ok +nails .*\nFAILED +planks .*saw is too old .*Python 3.*: buy a new one", project.run(code=1))
 
 
+@pytest.mark.slow
 def test_a_name_installs_only_its_own_tools(project):
     project.write("tests/tools.txt", "hammer | sh | hammer |\nsaw | sh | saw |\n")
     project.write("tests/cluster/test_a.py", "import pytest\n" + "".join(
@@ -112,6 +117,7 @@ def test_a_name_installs_only_its_own_tools(project):
     assert "no tier, group, subject, file or test 'test_drill'" in project.run("test_drill", code=64)
 
 
+@pytest.mark.slow
 def test_a_subject_runs_its_folder(project):
     project.write("tests/tools.txt", "hammer | sh | hammer |\nsaw | sh | saw |\n")
     for subject, tool in (("nails", "hammer"), ("planks", "saw")):
@@ -129,6 +135,7 @@ def test_unit_cases_are_found_also_behind_a_macro(project):
     assert "RF_TEST=new_case" in project.run("--list", "new_case")
 
 
+@pytest.mark.slow
 def test_tests_without_a_tier_are_named(project):
     for name in ("cluster/check_b.py", "elsewhere/test_c.py"):
         project.write(f"tests/{name}", "def test_it():\n    pass\n")
@@ -166,6 +173,7 @@ def test_the_times_of_a_tier_are_recorded_and_have_a_budget(project, tier):
     assert re.fullmatch(rf"`{tier}` takes .* and may take 0:02: .*\n", project.run("tiers", code=1))
 
 
+@pytest.mark.slow
 def test_new_times_are_merged_and_stale_or_missing_ones_are_named(project):
     """The build `quick` exists already, so the time that this run needs for it must not replace that of a whole build."""
     project.write("tests/cluster/test_a.py", "def test_a():\n    pass\n")
@@ -181,6 +189,7 @@ def test_new_times_are_merged_and_stale_or_missing_ones_are_named(project):
     assert recorded.pop("again") < 900 and recorded == {"build/quick": 100, "earlier": 4000}
 
 
+@pytest.mark.slow
 def test_parts_have_equal_work_and_begin_with_their_longest_files(project):
     """The file with a scenario outweighs all others together, so it gets a part of its own."""
     for name, marker in (("a", "smoke"), ("b", "slow"), ("c", "scenario"), ("d", "smoke")):

@@ -17,6 +17,7 @@ def grown():
         yield cluster, fill(cluster.nodes[0], "orders", 20)
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_it_rejoins(grown):
     cluster, keys = grown

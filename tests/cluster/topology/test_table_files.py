@@ -143,6 +143,7 @@ def test_another_hash_secret_is_refused_whatever_the_tables_are(cluster):
     assert "a different hash secret" in third.log()
 
 
+@pytest.mark.slow
 def test_the_map_knows_the_hash_secret():
     """The file `fixed` is deleted to get past its refusal. The node still does not look for its rows with another secret."""
     with Cluster(nodes=1) as cluster:

@@ -62,6 +62,7 @@ def test_tables_of_one_node_are_there_on_all(cluster):
     assert n > 0 and failed == 0
 
 
+@pytest.mark.slow
 @pytest.mark.settings(SHORT_DEATH)
 def test_sleepers_get_the_tables(cluster):
     """A node that was down while tables changed has the changes when it is back, also after one more restart."""

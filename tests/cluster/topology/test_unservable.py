@@ -96,6 +96,7 @@ def test_a_plugin_without_its_kind(alone, kind, name):
     assert f"did you mean {kind}-{name}?" in apply(alone.nodes[0], definition(f"{kind}: {{plugin: {name}}}"), "t").text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "after"), [("", GROUPS), (GROUPS, ""), (GROUPS, GROUPS.replace("}", ", parts: 2}"))])
 def test_a_cursor_ends_with_the_key_groups(alone, before, after):
     node, items = alone.nodes[0], "/api/v1/tables/listed/items"
