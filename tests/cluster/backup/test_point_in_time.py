@@ -166,6 +166,8 @@ def test_a_replacement_between_two_runs_ends_the_interval(tmp_path, successor):
         assert "the backup does not have the new table" in repository.refusal("t", during)
         # If the second table has left no trace, only the last write shows how long the first one existed.
         assert repository.values("t", "latest" if successor == "replaced" else before) == {"old": [b"1"]}
+        run("restore", "--from", tmp_path, "--until", before, "--replace", "--yes", cluster=cluster)
+        assert values(node, "t") == {"old": [b"1"]}
 
 
 @pytest.mark.slow

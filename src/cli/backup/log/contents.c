@@ -32,9 +32,10 @@ static bool was_dropped_by(const json_t *last, uint64_t time_ms)
 static bool tell_of_drop(const struct finding *finding, const json_t *table)
 {
     const json_t *last = rf_history_table(finding->coverage.batch, rf_cli_text(table, "id"));
-    uint64_t      replaced_ms = rf_coverage_replaced_ms(&finding->coverage, table);
-    uint64_t      until_ms = finding->plan->recovery.until_ms;
-    if (finding->plan->whole && (was_dropped_by(last, until_ms) || replaced_ms < until_ms)) {
+    struct rf_replacement replaced = rf_coverage_replacement(&finding->coverage, table);
+    uint64_t              until_ms = finding->plan->recovery.until_ms;
+    if (finding->plan->whole &&
+        (was_dropped_by(last, until_ms) || (replaced.is_certain && replaced.since_ms < until_ms))) {
         rf_notice("the backup's table %s had been dropped by that time, and is not restored",
                   rf_cli_text(table, "name"));
         return false;
@@ -43,14 +44,14 @@ static bool tell_of_drop(const struct finding *finding, const json_t *table)
         rf_notice(
             "the table %s was dropped after the backup, and is recovered at most until its drop%s",
             rf_cli_text(table, "name"),
-            replaced_ms == UINT64_MAX
+            replaced.since_ms == UINT64_MAX
                 ? ""
                 : ". A new table has its name, and none of that table's items is restored");
     }
     return true;
 }
 
-/* Only a restore of all tables gets here with one that the archive excludes. That table must not hold the others back. */
+/* Only a restore of all tables gets here with one that the archive excludes, or that may have been replaced. That table must not hold the others back. */
 static struct rf_log_replay make_replay(const struct finding *finding, const json_t *table)
 {
     const struct rf_recovery *recovery = &finding->plan->recovery;

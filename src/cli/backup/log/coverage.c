@@ -199,13 +199,14 @@ static bool has_namesake(const struct rf_coverage *coverage, const json_t *table
     return false;
 }
 
-uint64_t rf_coverage_replaced_ms(const struct rf_coverage *coverage, const json_t *table)
+struct rf_replacement rf_coverage_replacement(const struct rf_coverage *coverage,
+                                              const json_t             *table)
 {
     const json_t *own = rf_history_table(coverage->batch, rf_cli_text(table, "id"));
     const json_t *successor = find_successor(coverage->batch, table);
     bool          is_alive = own != NULL && json_object_get(own, "to_ms") == NULL;
     if (successor == NULL && (is_alive || !has_namesake(coverage, table))) {
-        return UINT64_MAX;
+        return (struct rf_replacement){.since_ms = UINT64_MAX};
     }
     /* If the successor has left no trace, it may have been created right after the last sign of this table. */
     uint64_t time_ms = successor != NULL ? rf_member_u64(successor, "first_seen_ms")
@@ -213,7 +214,8 @@ uint64_t rf_coverage_replaced_ms(const struct rf_coverage *coverage, const json_
     uint64_t written_ms = rf_member_u64(own, "written_ms");
     uint64_t ended_ms = rf_member_u64(coverage->manifest, "ended_ms");
     time_ms = written_ms > time_ms ? written_ms : time_ms;
-    return successor == NULL && ended_ms > time_ms ? ended_ms : time_ms;
+    time_ms = successor == NULL && ended_ms > time_ms ? ended_ms : time_ms;
+    return (struct rf_replacement){.since_ms = time_ms, .is_certain = successor != NULL};
 }
 
 void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, enum rf_rules rules,
@@ -238,7 +240,7 @@ void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, 
             lower(&of_table, from_ms, "`backup log --exclude` has left the table out");
         }
     }
-    lower(&of_table, rf_coverage_replaced_ms(coverage, table),
+    lower(&of_table, rf_coverage_replacement(coverage, table).since_ms,
           "the table was dropped, and the backup does not have the new table of that name");
     if (rules != RF_STRICT_FOR_ALL) {
         lower(limit, of_table.until_ms, of_table.reason);

@@ -42,7 +42,14 @@ bool rf_coverage_init(struct rf_coverage *coverage, const json_t *manifest, cons
  * @param table from the backup's catalog */
 void rf_coverage_limit(const struct rf_coverage *coverage, const json_t *table, enum rf_rules rules,
                        struct rf_limit *limit);
-/* Returns the time after which another table may have had the name of this one, or UINT64_MAX if none is known. */
-uint64_t rf_coverage_replaced_ms(const struct rf_coverage *coverage, const json_t *table);
+
+/* When a later table took the name of a backup's table. */
+struct rf_replacement {
+    uint64_t since_ms;   /* UINT64_MAX if no such table is known */
+    bool     is_certain; /* otherwise `since_ms` is only the earliest possible time */
+};
+
+struct rf_replacement rf_coverage_replacement(const struct rf_coverage *coverage,
+                                              const json_t             *table);
 
 #endif
