@@ -16,8 +16,9 @@
 #define RF_STORE_MAGIC 0x53544f52u
 
 /* Operations that wait for the disk (cold.c). */
-#define RF_COLD_BUCKETS 256u
-#define RF_COLD_MAX 1024u /* operations at a time, per store */
+#define RF_COLD_BUCKETS 1024u
+/* Operations that wait for the disk, per store. A replica admits as many by default (limits.max_requests), and one page of an index query has up to 256. */
+#define RF_COLD_MAX 4096u
 /* Those of a table with a storage engine count apart, so that an engine that hangs takes no room from other tables. All of its reads
  * may wait, so it gets more. */
 #define RF_ENGINE_WAITS_MAX 8192u

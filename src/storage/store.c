@@ -476,7 +476,11 @@ struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op
     struct rf_result result = rf_store_op_of_partition(op)
                                   ? dispatch(store, table, op, NULL, NULL, done)
                                   : start_on_key(store, table, op, done);
-    /* When a limit is reached, or there is no memory, the completion stays FAILED. */
+    /* Too many operations wait for the disk. After any other limit, or without memory, the completion stays FAILED. */
+    if (result.rc == RF_LIMIT && store->cold.n - store->cold.n_of_engines == RF_COLD_MAX &&
+        (!rf_store_op_of_partition(op) || op->kind == RF_STORE_QUERY)) {
+        done->status = RF_STORE_BUSY;
+    }
     return result.rc == RF_PENDING ? result : rf_result(RF_OK);
 }
 

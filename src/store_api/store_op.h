@@ -77,7 +77,7 @@ enum rf_store_status {
     /* A replica (core/shard/replica.c) gives the next five without asking its store. A store gives them
      * only where a contract says so. */
 
-    /* Too many requests; nothing was done. */
+    /* Too many requests, or too many operations wait for the disk; nothing was done. */
     RF_STORE_BUSY = 17,
     /* The stamp is too far ahead of the replica's clock, or the coordinator of a Paxos round too far behind it. */
     RF_STORE_AHEAD = 18,

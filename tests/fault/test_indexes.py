@@ -3,6 +3,7 @@ import contextlib
 import json
 import random
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.backups import run, write
@@ -11,7 +12,9 @@ from harness.data_files import flip
 from harness.disks import cut_power, ext4_disk, small_disks
 from harness.engines import flush, wait_healthy
 from harness.index_model import Orders, Unavailable, ask, keys
+from harness.preload import preloaded
 from harness.settings import NO_DEATH, SHORT_DEATH
+from harness.tables import make_table
 
 
 def index_files(node):
@@ -182,3 +185,49 @@ def test_acknowledged_writes_are_found_after_power_cuts():
             model.check_when_available(nodes)
         wait_healthy(cluster)
         assert all(index_files(node) for node in nodes)
+
+
+GATED_SSTABLE_READS = """#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/uio.h>
+#include <unistd.h>
+static int is_held(int fd) {
+    char link[64], path[4096] = "";
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    return access(getenv("RINGFORT_HOLD"), F_OK) == 0 && readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, ".sst") != NULL;
+}
+ssize_t pread(int fd, void *to, size_t size, off_t offset) {
+    while (is_held(fd)) usleep(10000);
+    return ((__typeof__(&pread))dlsym(RTLD_NEXT, "pread"))(fd, to, size, offset);
+}
+ssize_t preadv2(int fd, const struct iovec *parts, int n, off_t offset, int flags) {
+    return is_held(fd) ? errno = EAGAIN, -1 : ((__typeof__(&preadv2))dlsym(RTLD_NEXT, "preadv2"))(fd, parts, n, offset, flags);
+}
+"""
+
+
+@pytest.mark.slow
+def test_concurrent_pages_wait_for_a_slow_disk():
+    """No item is in the page cache, and the disks respond only when the reads of all pages are waiting."""
+    pages, size = 9, 128  # each node admits three such pages at once
+    with Cluster(3, {"node.threads": 1}, start=False) as cluster, ThreadPoolExecutor(pages) as pool:
+        hold = cluster.dir / "hold"
+        with preloaded(cluster.dir, GATED_SSTABLE_READS, RINGFORT_HOLD=hold):
+            cluster.start_all()
+        make_table(cluster, "cold", "indexes: {by_n: /n}")
+        write(cluster.nodes[0], "cold", {f"k{n}": json.dumps({"n": n}).encode() for n in range(pages * size)}, w=3)
+        flush(*cluster.nodes)
+        hold.touch()
+        try:
+            answers = [pool.submit(Node(cluster, page % 3).request, "POST", "/api/v1/tables/cold/indexes/by_n/query",
+                                   json={"where": {"/n": {"gte": page * size, "lt": (page + 1) * size}}, "limit": size}) for page in range(pages)]
+            until(lambda: any(one.done() for one in answers)
+                  or all(node.metric("ringfort_storage_reads_total") >= pages * size for node in cluster.nodes), "all reads have begun")
+        finally:
+            hold.unlink()
+        for page, one in enumerate(answers):
+            assert [item["key"] for item in one.result().json().get("items", [])] == [f"k{page * size + n}" for n in range(size)], one.result().text

@@ -410,7 +410,7 @@ static void waiting_has_a_limit(void **state)
         assert_int_equal(RF_PENDING, submit_read(cold, "k", i, &done).rc);
     }
     assert_rc_ok(submit_read(cold, "k", 7777, &done));
-    assert_int_equal(RF_STORE_FAILED, done.status);
+    assert_int_equal(RF_STORE_BUSY, done.status);
     cold->warm = true;
     assert_true(run_read(cold));
     for (unsigned i = 0; i < RF_COLD_MAX; i++) {
