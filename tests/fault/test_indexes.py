@@ -231,3 +231,23 @@ def test_concurrent_pages_wait_for_a_slow_disk():
             hold.unlink()
         for page, one in enumerate(answers):
             assert [item["key"] for item in one.result().json().get("items", [])] == [f"k{page * size + n}" for n in range(size)], one.result().text
+
+
+NO_PAGE_CACHE = """#include <errno.h>
+#include <sys/uio.h>
+ssize_t preadv2(int fd, const struct iovec *parts, int n, off_t offset, int flags) { return errno = EAGAIN, -1; }
+"""
+
+
+def test_lookups_cache_the_bloom_filters_that_they_read_from_the_disk():
+    with Cluster(1, start=False) as cluster:
+        with preloaded(cluster.dir, NO_PAGE_CACHE):
+            cluster.start_all()
+        node = cluster.nodes[0]
+        make_table(cluster, "cold", "replication: {n: 1}", "indexes: {by_n: /n}")
+        write(node, "cold", {f"k{n}": json.dumps({"n": 2 * n}).encode() for n in range(500)})
+        flush(node)
+        assert keys([node], "cold", "by_n", where={"/n": 500}) == ["k250"]
+        before = node.metric("ringfort_storage_cold_reads_total")
+        assert not any(keys([node], "cold", "by_n", where={"/n": n}) for n in range(451, 551, 2))
+        assert node.metric("ringfort_storage_cold_reads_total") - before < 25  # a false positive still reads the file

@@ -250,6 +250,7 @@ void rf_part_query_run(struct rf_part_query *query)
 {
     rf_assert(query->result.rc == RF_PENDING);
     rf_sst_block_fini(&query->context.block);
+    query->context.block.for_cache = query->context.cache != NULL;
     query->context.on_owner = false;
     query->result = rf_result(RF_OK);
     for (uint32_t class = 0; class < CLASSES && rf_ok(query->result); class ++) {
@@ -295,6 +296,8 @@ bool rf_part_query_answer(struct rf_tables *tables, struct rf_part_query *query,
     struct rf_store_table *table = rf_tables_find(tables, query->table);
     struct rf_index_file  *failed = NULL;
     rf_assert(query->result.rc != RF_PENDING);
+    rf_sst_block_offer(&query->context.block,
+                       tables->block_cache); /* what another thread has read */
     for (uint32_t class = 0; class < CLASSES; class ++) {
         const struct rf_index_walk *walk = &query->walks[FILES][class];
         failed = walk->failed != NULL ? walk->failed : failed;

@@ -56,30 +56,38 @@ static bool is_all_stale(const struct rf_scanned_file *file, uint64_t token)
            rf_slice_cmp(span.last, file->index->last) >= 0;
 }
 
-/* May the file have current entries in the walk's range? Most are ruled out here, by their bounds or their Bloom filter. */
-static bool may_match(const struct rf_index_walk *walk, const struct rf_scanned_file *scanned)
+/* May the file have current entries in the walk's range, by its bounds? */
+static bool overlaps(const struct rf_index_walk *walk, const struct rf_scanned_file *scanned)
 {
     const struct rf_index_file *file = scanned->index;
-    struct rf_walk_context     *context = walk->context;
     struct rf_slice             near = rf_buf_slice(&walk->reach);
     if (near.data[0] == RF_POSITION_SKIPPED) {
         return file->n_skipped != 0;
     }
-    if (file->first.size == 0 || rf_slice_cmp(file->first, walk->reverse ? near : walk->far) >= 0 ||
-        rf_slice_cmp(file->last, walk->reverse ? walk->far : near) < 0 ||
-        is_all_stale(scanned, context->token)) {
-        return false;
-    }
-    return walk->term.size == 0 ||
-           rf_sst_probe(file->sst, &context->block, context->token, walk->term,
-                        rf_sst_key_hash(context->token, walk->term)) != RF_SST_ABSENT;
+    return file->first.size != 0 &&
+           rf_slice_cmp(file->first, walk->reverse ? near : walk->far) < 0 &&
+           rf_slice_cmp(file->last, walk->reverse ? walk->far : near) >= 0 &&
+           !is_all_stale(scanned, walk->context->token);
+}
+
+/* Asks the file's Bloom filter, which rules most files out if the range has only one term. */
+static enum rf_sst_probe probe_term(const struct rf_index_walk   *walk,
+                                    const struct rf_scanned_file *file)
+{
+    struct rf_walk_context *context = walk->context;
+    return walk->term.size == 0
+               ? RF_SST_MAYBE
+               : rf_sst_probe(file->index->sst, &context->block, context->token, walk->term,
+                              rf_sst_key_hash(context->token, walk->term));
 }
 
 void rf_index_walk_add_file(struct rf_index_walk *walk, const struct rf_scanned_part *part,
                             const struct rf_scanned_file *file)
 {
-    if (may_match(walk, file)) {
-        walk->sources[walk->n_sources++] = (struct rf_walk_source){.part = part, .file = file};
+    enum rf_sst_probe probe = overlaps(walk, file) ? probe_term(walk, file) : RF_SST_ABSENT;
+    if (probe != RF_SST_ABSENT) {
+        walk->sources[walk->n_sources++] = (struct rf_walk_source){
+            .part = part, .file = file, .needs_probe = probe == RF_SST_UNKNOWN};
     }
 }
 
@@ -193,6 +201,11 @@ static struct rf_result open_source(struct rf_index_walk *walk, struct rf_walk_s
         set_node(walk, source,
                  rf_entry_list_seek(source->list, walk->context->token, cut, walk->reverse));
         return rf_result(RF_OK);
+    }
+    enum rf_sst_probe probe = source->needs_probe ? probe_term(walk, source->file) : RF_SST_MAYBE;
+    if (probe != RF_SST_MAYBE) {
+        source->has_ended = probe == RF_SST_ABSENT;
+        return rf_result(source->has_ended ? RF_OK : RF_PENDING);
     }
     find_span(walk, source, cut);
     return settle(walk, source, seek_file(walk, source, cut));

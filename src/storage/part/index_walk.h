@@ -33,7 +33,7 @@ struct rf_walk_context {
     /* On the owner thread, walks use the memtables and the block cache, and never wait for the disk. */
     bool                   on_owner;
     struct rf_block_cache *cache;
-    struct rf_sst_block    block; /* for lookups in data files */
+    struct rf_sst_block    block; /* for Bloom filters, and for lookups in data files */
 };
 
 /* A memtable's entries, or an index file. */
@@ -46,6 +46,7 @@ struct rf_walk_source {
     struct rf_entry_node *node;
     /* A file: */
     const struct rf_scanned_file *file;
+    bool                          needs_probe; /* its Bloom filter was not in memory */
     struct rf_sst_iter           *iter;
     struct rf_dead_span           ahead; /* the next dead span; n_entries 0: none */
     /* The stale entries that it has passed since its last other one, and where they begin and end. */
