@@ -152,6 +152,7 @@ def test_no_hints_for_a_node_that_is_there(cluster):
     for i in range(50):
         assert third.value(f"h{i}", table="carts", consistency="strong") == b"v"
     first.start()
+    take_plugins(third, "conflict-siblings", "placement-simple")  # the other tests share the cluster
 
 
 def test_the_helper_ends(cluster):
@@ -159,7 +160,6 @@ def test_the_helper_ends(cluster):
     repeat anyhow."""
     first, second, third = cluster.nodes
     first.sees("n1", "n2", "n3")
-    take_plugins(third, "conflict-siblings", "placement-simple")
     third.sees("n1", "n2", "n3")
     assert third.put("k", "v", table="carts").status_code == 201
     helper = third.get("k", table="carts").headers["Ringfort-Coordinator"]
@@ -248,11 +248,12 @@ def test_answers_count(cluster):
     """The answers of other nodes count for limits.client_memory, too."""
     third = cluster.nodes[2]
     assert third.request("PUT", "/api/v1/tables/carts/items/large", data=bytes(3 << 20)).status_code == 201
+    assert third.put("small", "v", table="carts").status_code == 201
     reconfigure(third, {"limits.client_memory": "2MiB", "limits.max_value": "1MiB"})
     third.sees("n1", "n2", "n3")
     answer = third.get("large", table="carts")
     assert answer.status_code == 503 and "limits.client_memory" in answer.json()["detail"]
-    assert third.get("w", table="carts").status_code == 200
+    assert third.get("small", table="carts", consistency="strong").status_code == 200
 
 
 PLACEMENT = """#include <ringfort/plugin.h>
