@@ -28,9 +28,12 @@ func (c *call) speculate(nodes []*node) time.Duration {
 		rest = c.hedgeInPlace(last)
 	case len(c.open) == 1:
 		rest = c.hedge(last, next)
-	case c.open[0].node == last.node && last.isSent(): // it went to the same node only because no other one was known yet
+	case c.open[0].node == last.node && (last.race != c.open[0].race || last.withdraw()):
+		// It went to the same node only because no other one was known yet, so it costs no try.
+		if last.race != c.open[0].race {
+			c.triesLeft++
+		}
 		c.drop(last)
-		c.triesLeft++
 		rest = c.hedge(c.open[0], next)
 	}
 	return min(rest, c.fallBack(nodes))

@@ -207,9 +207,9 @@ export class Call {
     let restMs = Infinity;
     if (this.#sender.settings.hedging && !next) restMs = this.#hedgeInPlace(last);
     else if (this.#sender.settings.hedging && next && this.#open.length === 1) restMs = this.#hedge(last, next);
-    else if (this.#sender.settings.hedging && next && this.#open[0].node === last.node && last.isSent) {
-      this.#drop(last); // it went to the same node only because no other one was known yet
-      this.#triesLeft++;
+    else if (this.#sender.settings.hedging && next && this.#open[0].node === last.node) {
+      this.#drop(last); // it went to the same node only because no other one was known yet, so it costs no try
+      if (last.race !== this.#open[0].race) this.#triesLeft++;
       restMs = this.#hedge(this.#open[0], next);
     }
     return Math.min(restMs, this.#fallBack(nodes));

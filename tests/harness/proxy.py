@@ -83,6 +83,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.server.n_opened += 1
             self.number = self.server.n_opened
         self.server.open.add(self.number)
+        self.server.before_handshake()
 
     def finish(self):
         self.server.open.discard(self.number)
@@ -108,13 +109,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Proxy(http.server.ThreadingHTTPServer):
     """`rule(request)` returns an Answer, or None to end the connection without one. Probes have `probe_rule`, and are noted apart from
     the other `requests`. With `nodes`, it stands in front of only those. With `name`, its URL and its certificate have only that DNS name.
-    `n_opened` counts the connections of clients, and `open` has the numbers of those that are still open."""
+    `n_opened` counts the connections of clients, and `open` has the numbers of those that are still open.
+    Each new connection waits for `before_handshake()`."""
     daemon_threads, request_queue_size = True, 256
 
     def __init__(self, cluster, nodes=None, address=("127.0.0.1", 0), name=None):
         super().__init__(address, Handler)
         self.n_opened, self.open, self.counting = 0, set(), threading.Lock()
-        self.cluster, self.requests, self.rule = cluster, [], Request.forward
+        self.cluster, self.requests, self.rule, self.before_handshake = cluster, [], Request.forward, lambda: None
         self.nodes, self.probes, self.probe_rule = nodes, [], Request.forward
         self.url = f"https://{name or address[0]}:{self.server_port}"
         self.trust = ssl.create_default_context(cafile=cluster.dir / "ca.crt")

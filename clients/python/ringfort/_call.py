@@ -221,7 +221,7 @@ class Call:
 
     def _help(self, late: Try, now: float) -> None:
         """Hedges a slow attempt, or probes whether its node is healthy."""
-        if len(self.open) == 2 and self.open[0].url == late.url and late.is_sent and not self._is_alone(late.url):
+        if len(self.open) == 2 and self.open[0].url == late.url and not self._is_alone(late.url):
             self._drop(late)  # it went to the same node only because no other one was known yet
             self._left, late = self._left + 1, self.open[0]
         node, urls = self._nodes.of[late.url], self._free_urls()

@@ -162,3 +162,29 @@ def test_a_call_leaves_a_hung_node_once_it_learns_of_another(two_regions, name):
         store("get", key=name)
         assert store("put", key=name, value="3") == "3"
         assert [doors.proxies.index(request.proxy) for request in doors.seen("POST")] in ([0, 0, 1], [0, 1, 1], [2, 2, 3], [2, 3, 3])
+
+
+def test_a_call_leaves_a_frozen_node_once_it_learns_of_another(two_regions, name):
+    """The same, but the node completes no more TLS handshakes, so the second attempt is never sent."""
+    stalled, has_hedged, reached = [], threading.Event(), []
+
+    def stall():
+        stalled.append(None)
+        if len(stalled) >= 3:  # one may be a probe
+            has_hedged.set()
+        doors.over.wait()
+
+    def rule(request):
+        reached.append(request.proxy)
+        if request.proxy is not reached[0]:
+            return request.forward() if has_hedged.wait(600) and not doors.over.is_set() else None
+        if not doors.seen("POST"):
+            return request.forward()
+        request.proxy.before_handshake = stall
+        return doors.hold(request)
+    with Doors(two_regions) as doors, Driver(name, two_regions, urls=doors.urls, table="visits", timeout=600, tries=2) as store:
+        doors.callback(has_hedged.set)
+        doors.follow(rule)
+        store("get", key=name)
+        assert store("put", key=name, value="4") == "4"
+        assert {doors.proxies.index(request.proxy) for request in doors.seen("POST")} in ({0, 1}, {2, 3})

@@ -165,11 +165,12 @@ final class Call {
         }
         long silence = first.connection.silence();
         if (open.size() == 2) {
-            if (open.get(1).node != first.node || !open.get(1).isSent()) {
+            if (open.get(1).node != first.node || !(request.isSafe() || open.get(1).withdraw())) {
                 return Moment.NEVER;
             }
-            drop(open.get(1)); // it went to the same node only because no other one was known yet
-            triesLeft++;
+            // It went to the same node only because no other one was known yet, so it costs no try. Beside an unsent attempt, it was free anyway.
+            triesLeft += first.isSent() ? 1 : 0;
+            drop(open.get(1));
         }
         if (silence < delay) {
             return delay - silence;
