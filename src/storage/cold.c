@@ -31,6 +31,11 @@ bool rf_cold_has(const struct rf_store *store, const struct rf_store_op *op)
     return store->cold.n != 0 && find_key(store, op) != NULL;
 }
 
+bool rf_cold_is_full(const struct rf_store *store)
+{
+    return store->cold.n - store->cold.n_of_engines == RF_COLD_MAX;
+}
+
 /* ---- Beginning ---------------------------------------------------------------------------- */
 
 /* Gives a copy of an operation its own reference. Without a blob, the caller's key or row does not stay, and is copied.
@@ -58,8 +63,7 @@ static struct rf_result new_read(struct rf_store *store, const struct rf_store_o
 {
     struct rf_store_table *table = rf_tables_find(&store->tables, op->table);
     bool                   has_engine = table->engine.n_instances != 0;
-    if (has_engine ? table->engine.n_waiting == RF_ENGINE_WAITS_MAX
-                   : store->cold.n - store->cold.n_of_engines == RF_COLD_MAX) {
+    if (has_engine ? table->engine.n_waiting == RF_ENGINE_WAITS_MAX : rf_cold_is_full(store)) {
         return rf_result(RF_LIMIT);
     }
     struct rf_cold_read *read = RF_NEW(struct rf_cold_read);

@@ -17,7 +17,7 @@
 
 /* Operations that wait for the disk (cold.c). */
 #define RF_COLD_BUCKETS 1024u
-/* Operations that wait for the disk, per store. A replica admits as many by default (limits.max_requests), and one page of an index query has up to 256. */
+/* The limit per store. It equals the default of limits.max_requests, because each page of an index query starts up to 256 reads at once. */
 #define RF_COLD_MAX 4096u
 /* Those of a table with a storage engine count apart, so that an engine that hangs takes no room from other tables. All of its reads
  * may wait, so it gets more. */
@@ -318,6 +318,8 @@ enum rf_store_status rf_store_put_record(struct rf_store *store, const struct rf
 /* ---- cold.c: operations whose blocks are not in memory. Thread: owner. */
 /* Is the key being read from the disk? Then its later operations wait. Cheap when nothing is. */
 bool rf_cold_has(const struct rf_store *store, const struct rf_store_op *op);
+/* True if RF_COLD_MAX operations are waiting for the disk. */
+bool rf_cold_is_full(const struct rf_store *store);
 /* The operation waits for its key, or its look-ups, of which at least one is COLD, go on in a thread
  * that may block. Both take their own reference to the row. RF_PENDING, or RF_LIMIT, RF_NO_MEMORY
  * (nothing was taken). @param record of the idempotency key; NULL: there is none. */

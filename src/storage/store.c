@@ -477,7 +477,7 @@ struct rf_result rf_store_start(struct rf_store *store, const struct rf_store_op
                                   ? dispatch(store, table, op, NULL, NULL, done)
                                   : start_on_key(store, table, op, done);
     /* Too many operations wait for the disk. After any other limit, or without memory, the completion stays FAILED. */
-    if (result.rc == RF_LIMIT && store->cold.n - store->cold.n_of_engines == RF_COLD_MAX &&
+    if (result.rc == RF_LIMIT && rf_cold_is_full(store) &&
         (!rf_store_op_of_partition(op) || op->kind == RF_STORE_QUERY)) {
         done->status = RF_STORE_BUSY;
     }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "io/clock.h"
 #include "base/file.h"
 #include "base/hash.h"
 #include "base/log.h"

@@ -296,8 +296,8 @@ bool rf_part_query_answer(struct rf_tables *tables, struct rf_part_query *query,
     struct rf_store_table *table = rf_tables_find(tables, query->table);
     struct rf_index_file  *failed = NULL;
     rf_assert(query->result.rc != RF_PENDING);
-    rf_sst_block_offer(&query->context.block,
-                       tables->block_cache); /* what another thread has read */
+    /* Cache the Bloom filters and blocks that the thread pool has read. */
+    rf_sst_block_offer(&query->context.block, tables->block_cache);
     for (uint32_t class = 0; class < CLASSES; class ++) {
         const struct rf_index_walk *walk = &query->walks[FILES][class];
         failed = walk->failed != NULL ? walk->failed : failed;

@@ -190,7 +190,7 @@ static bool has_namesake(const struct rf_coverage *coverage, const json_t *table
     const char *id = NULL;
     json_t     *periods = NULL;
     json_object_foreach (json_object_get(coverage->batch, "tables"), id, periods) {
-        const json_t *last = json_array_get(periods, json_array_size(periods) - 1);
+        const json_t *last = rf_history_table(coverage->batch, id);
         if (rf_same_member(last, table, "name") && !rf_cli_is(table, "id", id) &&
             rf_member_u64(last, "seen_ms") > rf_member_u64(coverage->manifest, "ended_ms")) {
             return true;
@@ -208,13 +208,15 @@ struct rf_replacement rf_coverage_replacement(const struct rf_coverage *coverage
     if (successor == NULL && (is_alive || !has_namesake(coverage, table))) {
         return (struct rf_replacement){.since_ms = UINT64_MAX};
     }
-    /* If the successor has left no trace, it may have been created right after the last sign of this table. */
-    uint64_t time_ms = successor != NULL ? rf_member_u64(successor, "first_seen_ms")
-                                         : rf_member_u64(own, "seen_ms");
-    uint64_t written_ms = rf_member_u64(own, "written_ms");
+    /* If the archive does not know the successor, assume that it was created as soon as this table was last seen or backed up. */
+    uint64_t seen_ms = rf_member_u64(own, "seen_ms");
     uint64_t ended_ms = rf_member_u64(coverage->manifest, "ended_ms");
+    uint64_t time_ms = successor != NULL    ? rf_member_u64(successor, "first_seen_ms")
+                       : seen_ms > ended_ms ? seen_ms
+                                            : ended_ms;
+    /* In either case, this table still existed at its last write. */
+    uint64_t written_ms = rf_member_u64(own, "written_ms");
     time_ms = written_ms > time_ms ? written_ms : time_ms;
-    time_ms = successor == NULL && ended_ms > time_ms ? ended_ms : time_ms;
     return (struct rf_replacement){.since_ms = time_ms, .is_certain = successor != NULL};
 }
 

@@ -254,7 +254,9 @@ static bool see_tables(const struct rf_history_input *input, json_t *batch)
     return good;
 }
 
-/* Rows show that a table existed at their versions, unless they are older than the previous batch, which would then have known the table. */
+/* Records that a table existed from its oldest row to its newest. A restored table has rows from before its creation, so no time before the previous
+ * batch counts.
+ * @param since_ms the start of the previous batch */
 static bool note_versions(json_t *batch, const char *table_id, uint64_t since_ms,
                           uint64_t oldest_ms, uint64_t newest_ms)
 {

@@ -7,7 +7,6 @@
 #include "format/set.h"
 
 #define KEYS_AT_ONCE 4096u /* hashes that a worker collects before it takes the pool's lock */
-
 #define NEVER_EXPIRES ((uint64_t)INT64_MAX)
 
 uint64_t rf_log_life_ms(const struct rf_row *row)
