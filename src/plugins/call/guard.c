@@ -58,14 +58,9 @@ static_assert(sizeof(struct rf_messages) <= MESSAGES_MAPPED);
 #define THREAD_SANITIZER 1
 #endif
 #endif
-/* The thread sanitizer writes to its own memory when a plugin calls memcpy, so the plugin needs all rights. It also
- * delays signals, except those that a fault may cause. */
-#ifdef THREAD_SANITIZER
-#define SIGNAL_LATE SIGTRAP
-#else
 #define SIGNAL_LATE SIGVTALRM
-#endif
-/* Some other processors give keys too, but switch.c cannot use them. */
+/* Some other processors give keys too, but switch.c cannot use them. The thread sanitizer writes to its own memory when a plugin calls memcpy,
+ * so the plugin needs all rights. */
 #if defined(__x86_64__) && !defined(THREAD_SANITIZER)
 #define WITH_KEYS true
 #else
@@ -304,6 +299,20 @@ static void blame_reported(void)
 }
 #endif
 
+#ifdef THREAD_SANITIZER
+/* The thread sanitizer defers a timer's signal until the next library call, which an endless loop never makes. So this handler bypasses it. Outside a
+ * plugin it does nothing, because it may have interrupted the sanitizer itself. */
+__attribute__((no_sanitize("thread"))) static void on_timer(int number, siginfo_t *info,
+                                                            void *context)
+{
+    if (rf_switch_mine != NULL && rf_switch_mine->inside != 0) {
+        rf_switch_signal(number, info, context);
+    }
+}
+
+int __sigaction(int number, const struct sigaction *action, struct sigaction *previous);
+#endif
+
 static void take_signals(void)
 {
     struct sigaction action = {.sa_sigaction = rf_switch_handler,
@@ -312,9 +321,12 @@ static void take_signals(void)
     for (uint32_t i = 0; i < N_FAULTS; i++) {
         (void)sigaction(faults[i], &action, &former[i]);
     }
-    if (SIGNAL_LATE != SIGTRAP) {
-        (void)sigaction(SIGNAL_LATE, &action, NULL);
-    }
+#ifdef THREAD_SANITIZER
+    action.sa_sigaction = on_timer;
+    (void)__sigaction(SIGNAL_LATE, &action, NULL);
+#else
+    (void)sigaction(SIGNAL_LATE, &action, NULL);
+#endif
 #ifdef __SANITIZE_ADDRESS__
     __sanitizer_set_death_callback(blame_reported);
 #endif

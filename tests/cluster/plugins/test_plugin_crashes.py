@@ -6,7 +6,7 @@ import stat
 import subprocess
 
 import pytest
-from harness.cluster import BIN, ROOT, SANITIZED, attempt, has_ended, until
+from harness.cluster import BIN, ROOT, attempt, has_ended, until
 from harness.plugins import PLUGINS, add_test_plugin, compile_plugin, run
 from harness.without_keys import helpers_of, without_keys
 
@@ -228,7 +228,6 @@ def test_hooks_and_engines_name_their_frame(kind, world):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(SANITIZED, reason="the sanitizer reports the overflow before it happens")
 def test_an_engine_that_overwrites_its_stack(tmp_path):
     """The check prints the frames that are left."""
     plugin = compile_plugin(tmp_path / "faulty.so", engine_with("char small[8]; volatile size_t size = 1 << 28; memset(small, 1, size);"))
