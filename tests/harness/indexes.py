@@ -86,11 +86,11 @@ def put_orders(node, table, n):
 
 
 GATED_INDEX_FILES = """#define _GNU_SOURCE
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 int open(const char *path, int flags, ...) {
     __builtin_va_list more;
@@ -101,7 +101,7 @@ int open(const char *path, int flags, ...) {
         while (access(getenv("RINGFORT_HOLD"), F_OK) == 0) usleep(10000);
         if (access(getenv("RINGFORT_FAIL"), F_OK) == 0) return errno = EIO, -1;
     }
-    return syscall(SYS_openat, AT_FDCWD, path, flags, mode);
+    return ((__typeof__(&open))dlsym(RTLD_NEXT, "open"))(path, flags, mode);
 }
 """
 

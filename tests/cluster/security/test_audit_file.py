@@ -30,16 +30,16 @@ ssize_t write(int fd, const void *bytes, size_t size)
 }
 """
 # Opening a file whose name begins with "audit" waits while the gate exists.
-HANGING_OPEN = """#include <linux/fcntl.h>
+HANGING_OPEN = """#define _GNU_SOURCE
+#include <dlfcn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 int open(const char *path, int flags, int mode)
 {
     while (strstr(path, "/audit.") && access(getenv("RINGFORT_GATE"), F_OK) == 0)
         usleep(10000);
-    return syscall(SYS_openat, AT_FDCWD, path, flags, mode);
+    return ((__typeof__(&open))dlsym(RTLD_NEXT, "open"))(path, flags, mode);
 }
 int open64(const char *path, int flags, int mode) { return open(path, flags, mode); }
 """
