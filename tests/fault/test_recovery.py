@@ -285,10 +285,10 @@ def test_a_long_run_writes_several_batches(tmp_path):
 
 
 def kill_at_random(rng, line, seconds):
-    """Runs the command until it ends by itself. Each attempt is killed at a random point, later than the last ones."""
+    """Runs the command until it ends by itself. Each attempt is killed at a random point of a period that grows to minutes."""
     for attempt in range(1, 100):
         try:
-            done = subprocess.run(line, capture_output=True, text=True, timeout=rng.uniform(0, seconds * attempt), check=False)
+            done = subprocess.run(line, capture_output=True, text=True, timeout=rng.uniform(0, seconds * attempt * 1.04**attempt), check=False)
         except subprocess.TimeoutExpired:
             continue
         assert done.returncode == 0 or "has a table" in done.stderr, done.stderr  # the killed attempt had opened it
