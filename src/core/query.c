@@ -460,6 +460,7 @@ enum rf_query_step rf_index_query_next(struct rf_index_query *query, bool hurry,
     uint32_t unread = n - query->n_begun;
     uint32_t required = query->n_required > query->n_begun ? query->n_required - query->n_begun : 0;
     uint32_t n_items = 0;
+    rf_assert(required == 0 || unread != 0);
     if (required == 0) {
         find_settled(query, &settled);
         n_items = count_before(query, &settled, &is_full, &bytes);

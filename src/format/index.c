@@ -130,6 +130,7 @@ static bool is_list(struct rf_slice list, enum rf_position_class class, bool rev
 {
     struct rf_slice before = {0}, position;
     while (rf_positions_next(&list, &position)) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): an empty position has no key */
         if (rf_position_key(position).size == 0 || position.data[0] != class ||
             (before.size != 0 && rf_scan_order(before, position, reverse) >= 0)) {
             return false;

@@ -326,7 +326,7 @@ static struct rf_result fill_heap(struct rf_index_walk *walk)
             continue;
         }
         source->is_open = false;
-        if (file != NULL && near.data[0] != RF_POSITION_SKIPPED &&
+        if (source->file != NULL && near.data[0] != RF_POSITION_SKIPPED &&
             !rf_position_is_before(walk->reverse ? file->last : file->first, near, walk->reverse)) {
             source->entry = (struct rf_index_entry){
                 .position = walk->reverse ? file->last : file->first, .hlc = UINT64_MAX};
