@@ -17,7 +17,7 @@
 
 /* Operations that wait for the disk (cold.c). */
 #define RF_COLD_BUCKETS 1024u
-/* The limit per store. It equals the default of limits.max_requests, because each page of an index query starts up to 256 reads at once. */
+/* The limit per store. It is high because each index query starts up to 256 reads at once. */
 #define RF_COLD_MAX 4096u
 /* Those of a table with a storage engine count apart, so that an engine that hangs takes no room from other tables. All of its reads
  * may wait, so it gets more. */

@@ -168,7 +168,8 @@ final class Call {
             if (open.get(1).node != first.node || !(request.isSafe() || open.get(1).withdraw())) {
                 return Moment.NEVER;
             }
-            // It went to the same node only because no other one was known yet, so it costs no try. Beside an unsent attempt, it was free anyway.
+            // The second attempt went to the same node only because no other node was known yet, so its try is refunded.
+            // If the first attempt is unsent, hedgeAtSameAddress has already refunded it.
             triesLeft += first.isSent() ? 1 : 0;
             drop(open.get(1));
         }
