@@ -94,9 +94,10 @@ class Machine:
         config.write_text(yaml.safe_dump(tree))
 
     def start(self):
+        """Linux divides CPU time between sessions (autogroups), so the node gets its own, like those of `ringfort dev up` in other tests."""
         with open(self.dir / "log", "wb") as log:
             self.process = subprocess.Popen(self.inside(BIN / "ringfortd", "--config", self.dir / "ringfort.yaml"), stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log)
+                                            stdout=log, stderr=log, start_new_session=True)
 
     def stop(self):
         self.process.terminate()
