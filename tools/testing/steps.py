@@ -25,7 +25,7 @@ ENGINES = ("storage-lmdb", "storage-memory")
 # Where no second thread runs, there is no data race to find: in the project's own tools, in --help, and in `plugin check` of a policy.
 TSAN_LEAVES_OUT = ("--ignore tests/cluster/cli/test_bench.py --ignore tests/cluster/tooling "
                    "-k 'not answers_that_nobody_reads and not test_simulator_ and not named_commands_exist "
-                   "and not (test_plugin_author and test_check_ and not hooks)'")
+                   "and not (test_plugin_author and test_check_ and not hooks) and not (test_index_plugins and (test_check_ or test_against_))'")
 
 
 @dataclass(frozen=True)
