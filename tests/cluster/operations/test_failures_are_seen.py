@@ -221,12 +221,15 @@ def corrupt_files(cluster):
 
 
 def lose_logs(cluster):
+    """Each of these nodes restarts by itself when its peers reveal the loss, and refuses connections meanwhile."""
     write(cluster.nodes[0], "t", {f"k{i}": b"v" for i in range(200)})
     each(Node.kill, cluster.nodes[1:])
     for node in cluster.nodes[1:]:
         for path in (node.dir / "data").rglob("*.wal"):
             path.unlink()
-    return [launch(node) for node in cluster.nodes[1:]]
+    processes = [launch(node) for node in cluster.nodes[1:]]
+    until(lambda: all(node.log().count("event=started") == 3 for node in cluster.nodes[1:]), "the nodes have restarted")
+    return processes
 
 
 def begin_restore(cluster):
