@@ -136,7 +136,7 @@ void rf_promise_give(struct rf_promises *promises, const struct rf_idem *idem)
     }
     bool other = memcmp(place->hash, idem->hash, RF_IDEM_HASH) != 0;
     if (other && rf_ballot_compare(place->ballot, promises->forgotten) > 0) {
-        promises->forgotten = place->ballot;
+        promises->forgotten = (struct rf_version){place->ballot.hlc, UINT64_MAX};
     }
     memcpy(place->hash, idem->hash, RF_IDEM_HASH);
     place->ballot = idem->ballot;

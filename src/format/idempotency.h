@@ -125,7 +125,8 @@ struct rf_promise {
 
 struct rf_promises {
     struct rf_promise list[RF_PROMISE_SETS][RF_PROMISE_WAYS];
-    struct rf_version forgotten; /* the highest one */
+    /* The highest one. It has the largest writer id, so that a coordinator does not mistake it for a row's version. */
+    struct rf_version forgotten;
 };
 
 /* No lower ballot may be promised or accepted. */

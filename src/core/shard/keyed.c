@@ -268,9 +268,11 @@ static void next_try(struct rf_shard *shard, struct rf_slot *slot)
         rf_explain_clock_waited(slot);
         return;
     }
-    /* A refusal names a row or a ballot. It is a ballot if our version was above it. That of a conditional write cannot be changed. */
+    /* A refusal names a row or a ballot. It is a ballot if it is marked as one, or if our version was above it. The version of a
+     * conditional write cannot be changed. */
     if (wait_us != 0 && newest > keyed->outbid_hlc &&
-        (slot->op.row.version.hlc > newest || rf_op_is_conditional(&slot->op))) {
+        (keyed->is_outbid || slot->op.row.version.hlc > newest ||
+         rf_op_is_conditional(&slot->op))) {
         keyed->outbid_hlc = newest;
         /* The version need not be in the future, so the replicas compare it again. */
         keyed->newest_hlc = keyed->above_hlc = 0;
@@ -733,6 +735,9 @@ static void note_prepared(struct rf_slot *slot, struct rf_replica *replica,
     }
     if (newer && answer->row.version.hlc > keyed->newest_hlc) {
         keyed->newest_hlc = answer->row.version.hlc;
+        /* A bound on all keys has the largest writer id, which includes the mark of a raised ballot. */
+        keyed->is_outbid = rf_ballot_is_raised(answer->row.version) &&
+                           rf_ballot_compare(answer->row.version, slot->op.idem.ballot) > 0;
     }
 }
 

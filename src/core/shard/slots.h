@@ -178,6 +178,7 @@ struct rf_keyed {
     uint64_t began_us;       /* this try */
     uint64_t took_us;        /* the last one that has failed */
     uint64_t newest_hlc;     /* of newer versions and ballots */
+    bool     is_outbid;      /* newest_hlc is known to be a ballot's, and not a row's */
     uint64_t above_hlc;      /* the highest newest_hlc of all tries */
     uint64_t outbid_hlc;     /* a ballot from the future that ours must exceed; 0: none */
     struct rf_version stamp; /* of this try. It is the ballot, unless that is raised */

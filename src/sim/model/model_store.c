@@ -716,7 +716,7 @@ void rf_model_crash(struct rf_model_store *store, struct rf_rng *rng)
     store->repairs = (struct rf_repair_memo){0};
     rf_mem_free(store->promises);
     store->promises = NULL;
-    store->bound = store->promised;
+    store->bound = (struct rf_version){store->promised.hlc, UINT64_MAX};
     map_clear(&store->live);
     for (uint32_t i = 0; i < store->durable.n; i++) {
         map_merge(&store->live, &store->durable.rows[i]);

@@ -161,18 +161,19 @@ static void far_ballots_are_refused(void **state)
 }
 
 /* The replica has promised a ballot this far ahead, as after a restart. */
-static void promise_ahead(struct bench *bench, uint32_t node, uint8_t key, uint64_t ahead_ms)
+static void promise_ahead(struct bench *bench, uint32_t node, uint16_t key, uint64_t ahead_ms)
 {
     uint64_t        hlc = rf_hlc_make(bench->now.wall_ms + ahead_ms, 0);
     struct rf_row   row = {.key = rf_slice_str("key")};
-    struct rf_event event = {.kind = RF_EV_MESSAGE,
-                             .as.message = {.kind = RF_MSG_WRITE,
-                                            .mode = RF_WRITE_PREPARE,
-                                            .wall_ms = bench->now.wall_ms,
-                                            .from = test_node_id(1),
-                                            .link = 2,
-                                            .table = TABLE,
-                                            .idem = {.hash = {key}, .ballot = {hlc, 7}}}};
+    struct rf_event event = {
+        .kind = RF_EV_MESSAGE,
+        .as.message = {.kind = RF_MSG_WRITE,
+                       .mode = RF_WRITE_PREPARE,
+                       .wall_ms = bench->now.wall_ms,
+                       .from = test_node_id(1),
+                       .link = 2,
+                       .table = TABLE,
+                       .idem = {.hash = {(uint8_t)key, (uint8_t)(key >> 8)}, .ballot = {hlc, 7}}}};
     assert_rc_ok(rf_row_copy(&row, &event.as.message.row));
     put_event(bench, 1, node, &event);
     run(bench);
@@ -201,6 +202,49 @@ static void ballots_ahead_are_waited_for(void **state)
     assert_int_equal(2, bench->n_replies);
     assert_int_equal(RF_OK, bench->replies[1].rc);
     assert_true(rf_hlc_ms(bench->replies[1].row.version.hlc) >= ahead_ms);
+}
+
+static bool second_was_asked;
+
+/* The second replica gets only the first request. The third one gets only the later ones. */
+static bool is_out_of_turn(const struct delivery *one)
+{
+    bool is_lost = one->to == (second_was_asked ? 1 : 2);
+    second_was_asked = second_was_asked || one->to == 1;
+    return is_lost;
+}
+
+/* The second replica rejects the first attempt because of a ballot from the future. The other two would then accept any version. */
+static void assert_version_is_current(struct bench *bench)
+{
+    second_was_asked = false;
+    bench->lost = is_out_of_turn;
+    start(bench, 0, 1, "a");
+    run(bench);
+    pass(bench, 100);
+    assert_true(second_was_asked);
+    assert_int_equal(1, bench->n_replies);
+    assert_int_equal(RF_OK, bench->replies[0].rc);
+    assert_true(rf_hlc_ms(bench->replies[0].row.version.hlc) <= bench->now.wall_ms);
+}
+
+/* After a restart, a promise for one key binds all keys. It must not give them versions from the future. */
+static void a_restarted_replica_raises_no_version(void **state)
+{
+    struct bench *bench = *state;
+    promise_ahead(bench, 1, 2, 3000);
+    rf_model_crash(bench->stores[1], &(struct rf_rng){1});
+    assert_version_is_current(bench);
+}
+
+/* The same holds for a promise that was evicted from the replica's table. */
+static void an_evicted_promise_raises_no_version(void **state)
+{
+    struct bench *bench = *state;
+    for (uint16_t i = 0; i <= RF_PROMISE_WAYS; i++) {
+        promise_ahead(bench, 1, (uint16_t)(2 + i * RF_PROMISE_SETS), 3000);
+    }
+    assert_version_is_current(bench);
 }
 
 static bool is_to_second(const struct delivery *one)
@@ -641,6 +685,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(grace_bounds_the_window, set_up, tear_down),
         cmocka_unit_test_setup_teardown(far_ballots_are_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(ballots_ahead_are_waited_for, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_restarted_replica_raises_no_version, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_evicted_promise_raises_no_version, set_up, tear_down),
         cmocka_unit_test_setup_teardown(who_refuses_is_there, set_up, tear_down),
         cmocka_unit_test_setup_teardown(slow_clock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(client_stamps_stay, set_up, tear_down),
