@@ -19,6 +19,7 @@ static void next_chunk(struct rf_control *control, struct rf_copy *copy);
 static void end_chunk(struct rf_control *control, struct rf_copy *copy);
 static void replace_left(struct rf_control *control, struct rf_copy *copy);
 static void ask_partner(struct rf_control *control, struct rf_copy *copy);
+static void begin_talk(struct rf_control *control, struct rf_copy *copy, uint64_t partner);
 
 static struct rf_copy *copy_of(const struct rf_survey *survey)
 {
@@ -79,21 +80,44 @@ static uint64_t forgotten_up_to(const struct rf_control *control, const struct r
     return floor < copy->work.max_hlc ? floor : copy->work.max_hlc;
 }
 
+/* The sources of a chunk have every acknowledged write, but a failed write may be on any other owner. That owner would spread the value
+ * while the tombstone spreads too. So all owners are asked before a row is replaced. Returns false if all have answered. */
+static bool await_confirmation(struct rf_control *control, struct rf_copy *copy)
+{
+    bool     can_ask = false;
+    uint64_t partner =
+        rf_sources_unconfirmed(&copy->sources, &control->members, control->view->ring, &can_ask);
+    if (can_ask) {
+        begin_talk(control, copy, partner);
+    } else if (partner != 0) {
+        finish(control, copy, partner, "it must confirm that old rows were deleted");
+    }
+    return partner != 0;
+}
+
 static void got_left(struct rf_control *control, struct rf_survey *survey)
 {
     struct rf_copy *copy = copy_of(survey);
     struct rf_buf   made = {0};
     struct rf_slice rows = rf_buf_slice(&survey->found);
-    uint64_t        before = copy->forgotten.n_replaced;
+    struct rf_row   row;
     rf_assert(copy->busy);
-    if (survey->failed || !rf_forgotten_replace(&copy->forgotten, copies_siblings(control, copy),
-                                                rows, survey->more, &made)) {
+    if (survey->failed ||
+        !rf_forgotten_replace(&copy->forgotten, copies_siblings(control, copy), rows, &made)) {
         rf_buf_fini(&made);
         finish(control, copy, 0,
                survey->failed ? "local storage could not read its rows" : "not enough memory");
         return;
     }
-    control->stats.rows_forgotten += copy->forgotten.n_replaced - before;
+    if (made.size != 0 && await_confirmation(control, copy)) {
+        rf_buf_fini(&made);
+        return;
+    }
+    rf_forgotten_pass(&copy->forgotten, rows, survey->more);
+    for (rows = rf_buf_slice(&made); rows.size != 0 && rf_ok(rf_row_decode(&rows, &row));) {
+        copy->forgotten.n_replaced++;
+        control->stats.rows_forgotten++;
+    }
     struct rf_blob *blob = made.size == 0 ? NULL : rf_blob_copy(rf_buf_slice(&made));
     bool            failed = made.size != 0 && blob == NULL;
     rf_buf_fini(&made);
@@ -163,7 +187,10 @@ static void talked(struct rf_control *control, struct rf_compare *talk, const ch
 {
     struct rf_copy *copy = talk->initiator.context;
     rf_assert(copy->busy);
-    if (why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0)) {
+    bool gave = why == NULL && rf_forgotten_end_partner(&copy->forgotten, copy->gave == 0);
+    rf_sources_note_outcome(&copy->sources, talk->partner,
+                            gave || talk->initiator.lost ? RF_SOURCE_ANSWERED : RF_SOURCE_FAILED);
+    if (gave) {
         copy->gave++;
         rf_sources_note_given(&copy->sources, talk->partner);
         copy->asks_all = copy->asks_all || talk->initiator.unmerged || is_accepted(control, copy);

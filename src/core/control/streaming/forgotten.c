@@ -123,7 +123,7 @@ static bool join_given(const struct rf_forgotten *self, uint64_t item, struct rf
 
 /* Of each key, makes a row that has seen the forgotten values, and has not got them. What no partner has of a write that is older
  * than tombstone_grace was replaced, and the write that replaced it is forgotten. False: no memory. */
-static bool drop_values(struct rf_forgotten *self, struct rf_slice rows, struct rf_buf *made)
+static bool drop_values(const struct rf_forgotten *self, struct rf_slice rows, struct rf_buf *made)
 {
     struct rf_row row, known, less;
     bool          ok = true;
@@ -139,7 +139,6 @@ static bool drop_values(struct rf_forgotten *self, struct rf_slice rows, struct 
         if (rf_ok(result)) {
             if (less.flags != row.flags || less.value.data != row.value.data) {
                 rf_row_encode(made, &less);
-                self->n_replaced++;
             }
             rf_blob_drop(less.blob);
         }
@@ -163,7 +162,8 @@ static bool is_left(const struct rf_forgotten *self, uint64_t item, const struct
 }
 
 /* Makes tombstones of the same versions. False: no memory. */
-static bool make_tombstones(struct rf_forgotten *self, struct rf_slice rows, struct rf_buf *made)
+static bool make_tombstones(const struct rf_forgotten *self, struct rf_slice rows,
+                            struct rf_buf *made)
 {
     struct rf_row row;
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
@@ -173,17 +173,27 @@ static bool make_tombstones(struct rf_forgotten *self, struct rf_slice rows, str
             row.value = rf_slice(NULL, 0);
             row.expiry_ms = 0;
             rf_row_encode(made, &row);
-            self->n_replaced++;
         }
     }
     return !made->failed;
 }
 
-/* Removes the ids of the rows. They come partition by partition, so their ids do not ascend. */
-static void pass_rows(struct rf_forgotten *self, struct rf_slice rows)
+bool rf_forgotten_replace(const struct rf_forgotten *self, bool siblings, struct rf_slice rows,
+                          struct rf_buf *ret_made)
+{
+    rf_assert(self->left.size != 0);
+    return siblings ? drop_values(self, rows, ret_made) : make_tombstones(self, rows, ret_made);
+}
+
+/* The rows come partition by partition, so their ids do not ascend. */
+void rf_forgotten_pass(struct rf_forgotten *self, struct rf_slice rows, bool more)
 {
     struct rf_buf *ids = &self->left;
     struct rf_row  row;
+    if (!more) {
+        rf_buf_clear(ids);
+        return;
+    }
     while (rows.size != 0 && rf_ok(rf_row_decode(&rows, &row))) {
         uint64_t item = item_of(self, row.key);
         size_t   end = (size_t)rf_row_ids_through(rf_buf_slice(ids), item) * RF_ROW_ID_SIZE;
@@ -196,21 +206,6 @@ static void pass_rows(struct rf_forgotten *self, struct rf_slice rows)
         memmove(ids->data + start, ids->data + end, ids->size - end);
         ids->size -= end - start;
     }
-}
-
-bool rf_forgotten_replace(struct rf_forgotten *self, bool siblings, struct rf_slice rows, bool more,
-                          struct rf_buf *ret_made)
-{
-    rf_assert(self->left.size != 0);
-    if (!(siblings ? drop_values(self, rows, ret_made) : make_tombstones(self, rows, ret_made))) {
-        return false;
-    }
-    if (more) {
-        pass_rows(self, rows);
-    } else {
-        rf_buf_clear(&self->left);
-    }
-    return true;
 }
 
 void rf_forgotten_fini(struct rf_forgotten *self)

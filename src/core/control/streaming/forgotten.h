@@ -33,10 +33,11 @@ void rf_forgotten_note_given(struct rf_forgotten *self, struct rf_slice own, str
 bool rf_forgotten_end_partner(struct rf_forgotten *self, bool first);
 /* After the last partner: only rows that are old enough stay in `left`. */
 void rf_forgotten_keep_old(struct rf_forgotten *self, bool siblings);
-/* Appends the rows that replace own ones to ret_made, and removes their ids from `left`. False: no memory.
- * @param rows own rows with keys of `left`. @param more there are further ones */
-bool rf_forgotten_replace(struct rf_forgotten *self, bool siblings, struct rf_slice rows, bool more,
+/* Appends the rows that would replace own ones to ret_made. False: no memory. @param rows own rows with keys of `left` */
+bool rf_forgotten_replace(const struct rf_forgotten *self, bool siblings, struct rf_slice rows,
                           struct rf_buf *ret_made);
+/* Removes the ids of these rows from `left`. @param more further rows with keys of `left` follow */
+void rf_forgotten_pass(struct rf_forgotten *self, struct rf_slice rows, bool more);
 void rf_forgotten_fini(struct rf_forgotten *self);
 
 #endif

@@ -112,6 +112,7 @@ void rf_sources_begin(struct rf_sources *sources, struct rf_members *members, ui
     sources->sender = n_live == 0 ? 0 : live[turn % n_live];
     sources->n_far_given = 0;
     memcpy(sources->lacking, sources->needed, sizeof(sources->lacking));
+    memset(sources->outcomes, RF_SOURCE_UNASKED, sizeof(sources->outcomes));
 }
 
 uint64_t rf_sources_at(const struct rf_sources *sources, uint32_t turn)
@@ -158,6 +159,44 @@ uint32_t rf_sources_lacking(const struct rf_sources *sources)
         n += sources->lacking[set];
     }
     return n;
+}
+
+void rf_sources_note_outcome(struct rf_sources *sources, uint64_t node,
+                             enum rf_source_outcome outcome)
+{
+    uint32_t at = find(sources, node);
+    if (at != sources->n) {
+        sources->outcomes[at] = (uint8_t)outcome;
+    }
+}
+
+/* A node whose disk has failed sends no rows under a new cluster map (M9). */
+static bool can_supply(struct rf_members *members, uint64_t node)
+{
+    const struct rf_node_entry *entry = rf_members_by_node(members, node);
+    return entry != NULL && entry->alive &&
+           rf_members_storage(members, (uint32_t)(entry - members->entries)) !=
+               RF_STORAGE_READ_ONLY;
+}
+
+uint64_t rf_sources_unconfirmed(const struct rf_sources *sources, struct rf_members *members,
+                                const struct rf_ring *ring, bool *ret_can_ask)
+{
+    uint64_t awaited = 0;
+    for (uint32_t i = 0; i < sources->n; i++) {
+        uint64_t node = sources->nodes[i];
+        uint16_t member = rf_ring_by_node(ring, node);
+        bool     stays = member != RF_NO_MEMBER && ring->members[member].state != RF_MEMBER_LEAVING;
+        if (sources->outcomes[i] == RF_SOURCE_UNASKED && rf_members_can_answer(members, node)) {
+            *ret_can_ask = true;
+            return node;
+        }
+        if (sources->outcomes[i] != RF_SOURCE_ANSWERED && (stays || can_supply(members, node))) {
+            awaited = node;
+        }
+    }
+    *ret_can_ask = false;
+    return awaited;
 }
 
 /* With a global quorum all peer replicas form one replica set, so every peer in the other regions must have sent its rows. */

@@ -7,6 +7,12 @@
 #include "core/control/gossip/members.h"
 #include "ring/ranges.h"
 
+enum rf_source_outcome {
+    RF_SOURCE_UNASKED,
+    RF_SOURCE_FAILED,
+    RF_SOURCE_ANSWERED, /* it has supplied the chunk, or has reported that it has lost rows there */
+};
+
 struct rf_sources {
     uint64_t nodes[RF_REPLICAS_MAX]; /* the sources, starting with those in this node's region */
     /* For each source, the index of its region; 0 if the table has a single replica set. */
@@ -23,6 +29,7 @@ struct rf_sources {
     /* For each replica set, how many sources must supply a chunk, and how many are still missing. One extra element is for nodes outside all
      * sets. */
     uint8_t needed[RF_REGIONS_MAX + 1], lacking[RF_REGIONS_MAX + 1];
+    uint8_t outcomes[RF_REPLICAS_MAX]; /* enum rf_source_outcome, for this chunk */
 };
 
 /* The purpose of the stream. The flags are those of rf_copy_work:
@@ -54,6 +61,14 @@ bool rf_sources_want(const struct rf_sources *sources, uint64_t node);
 /* Records that the node has supplied the chunk. A node that is not a source is ignored. */
 void     rf_sources_note_given(struct rf_sources *sources, uint64_t node);
 uint32_t rf_sources_lacking(const struct rf_sources *sources);
+/* Records how asking the node has ended. A node that is not a source is ignored. */
+void rf_sources_note_outcome(struct rf_sources *sources, uint64_t node,
+                             enum rf_source_outcome outcome);
+/* A zombie row may be removed only if no source has its key (rules L2 and M11). Returns a source that has yet to confirm that for this chunk, or
+ * 0 if there is none. A source that is leaving the cluster is not waited for if it is down or its disk has failed.
+ * @param ret_can_ask false: the source is down or has just failed, so the stream must wait for it */
+uint64_t rf_sources_unconfirmed(const struct rf_sources *sources, struct rf_members *members,
+                                const struct rf_ring *ring, bool *ret_can_ask);
 /* Call when a chunk had too few intact sources although all peers responded. Returns whether another region is intact, so that this node's
  * region can be rebuilt from it. */
 bool rf_sources_have_whole_region(const struct rf_sources *sources);

@@ -309,6 +309,100 @@ static void replaced_siblings_do_not_return(void **state)
     stop(bench);
 }
 
+#define OLD_KEYS 600u
+
+static const char *old_key(uint32_t i)
+{
+    static char key[16];
+    snprintf(key, sizeof(key), "k%u", i);
+    return key;
+}
+
+/* Gives node 0 values of keys that it does not own, and lets tombstone_grace pass.
+ * @param shared each value is on one owner too, as after a failed write */
+static struct bench *begin_with_old_values(bool siblings, bool shared)
+{
+    struct bench *bench = siblings ? begin_siblings() : begin(3);
+    pause_comparisons(bench);
+    for (uint32_t i = 0; i < OLD_KEYS; i++) {
+        const uint32_t holders[] = {0, 1 + i % 3};
+        for (uint32_t h = 0; h <= shared && !owns_key(bench, 0, old_key(i)); h++) {
+            if (siblings) {
+                add_value(bench, holders[h], old_key(i), 5, "old");
+            } else {
+                add_plain(bench, holders[h], old_key(i), 5, "old");
+            }
+        }
+    }
+    bench->cluster.now.wall_ms += 2 * GRACE_MS;
+    return bench;
+}
+
+static uint32_t count_kept(const struct bench *bench)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < bench->stores[0].n; i++) {
+        n += count_values(&bench->stores[0].rows[i]);
+    }
+    return n;
+}
+
+/* M11: a value that any old owner has is no zombie, although a quorum of the owners lacks it. */
+static void values_of_one_owner_stay(void **state)
+{
+    (void)state;
+    for (uint32_t siblings = 0; siblings < 2; siblings++) {
+        struct bench *bench = begin_with_old_values(siblings, true);
+        uint32_t      n = count_kept(bench);
+        assert_in_range(n, 50, OLD_KEYS);
+        leave(bench, 3);
+        assert_true(pass(bench, 60));
+        assert_int_equal(0, rf_control_stats(bench->cluster.controls[0]).rows_forgotten);
+        assert_int_equal(n, count_kept(bench));
+        stop(bench);
+    }
+}
+
+/* M11: zombie rows are removed only when a dead owner has returned, unless it is the one that leaves. */
+static void zombies_wait_for_dead_owners(void **state)
+{
+    (void)state;
+    for (uint32_t way = 0; way < 4; way++) {
+        struct bench *bench = begin_with_old_values(way % 2, false);
+        uint32_t      n = count_kept(bench), dead = 2 + way / 2;
+        crash(bench, dead);
+        seconds(bench, 20);
+        leave(bench, 3);
+        if (dead != 3) {
+            assert_false(pass(bench, 60));
+            assert_int_equal(n, count_kept(bench));
+            struct rf_move_status status;
+            assert_true(rf_control_move(bench->cluster.controls[0], 0, &status));
+            assert_true(status.blocked);
+            assert_non_null(strstr(status.why, "must confirm"));
+            start_again(bench, dead);
+        }
+        assert_true(pass(bench, 60));
+        assert_int_equal(0, count_kept(bench));
+        stop(bench);
+    }
+}
+
+/* M11: the removal of a node with a failed disk does not wait for it, although its process still runs. */
+static void zombies_do_not_wait_for_a_failed_disk(void **state)
+{
+    (void)state;
+    struct bench   *bench = begin_with_old_values(false, false);
+    struct rf_event failed = {.kind = RF_EV_STORAGE, .as.peer.storage = RF_STORAGE_READ_ONLY};
+    step(&bench->cluster, 3, &failed);
+    bench->cluster.controls[3]->maps.is_volatile = true; /* so it sends no rows (M9) */
+    seconds(bench, 5);
+    leave(bench, 3);
+    assert_true(pass(bench, 60));
+    assert_int_equal(0, count_kept(bench));
+    stop(bench);
+}
+
 /* M11, when memory runs out while a replaced value is removed: the copy is repeated. Method: the row without that value is the only
  * block of its size. */
 static void replaced_siblings_need_memory(void **state)
@@ -873,6 +967,9 @@ int main(void)
         cmocka_unit_test(rows_go_to_the_owners_after),
         cmocka_unit_test(forgotten_deletes_stay_deleted),
         cmocka_unit_test(replaced_siblings_do_not_return),
+        cmocka_unit_test(values_of_one_owner_stay),
+        cmocka_unit_test(zombies_wait_for_dead_owners),
+        cmocka_unit_test(zombies_do_not_wait_for_a_failed_disk),
         cmocka_unit_test(replaced_siblings_need_memory),
         cmocka_unit_test(copies_need_memory),
         cmocka_unit_test(waits_for_owners),
