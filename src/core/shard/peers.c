@@ -242,11 +242,12 @@ uint64_t rf_peers_choose_writers(const struct rf_shard *shard, struct rf_slot *s
     return patience_us < most_us ? patience_us : most_us;
 }
 
-#define SCORE_BEHIND (UINT64_MAX / 2) /* an eventual read would miss what the peer has missed */
+#define SCORE_BEHIND (UINT64_MAX / 2) /* the response would lack what the peer has missed */
 
 /* D12: mean latency x (1 + in flight). A peer without a link comes last, an unknown one early. For a write, which only
- * one owner may perform, also those come last that cannot store it, or are silent. */
-static uint64_t score_of(const struct rf_shard *shard, const struct rf_slot *slot,
+ * one owner may perform, also those come last that cannot store it, or are silent. An owner that has missed a restore comes
+ * just before them, because its response would count the wrong siblings. */
+static uint64_t score_of(const struct rf_shard *shard, const struct rf_slot *slot, uint64_t node,
                          const struct rf_peer *peer)
 {
     bool write = !rf_client_reads(slot->op.kind);
@@ -254,7 +255,7 @@ static uint64_t score_of(const struct rf_shard *shard, const struct rf_slot *slo
         (write && !(rf_peer_takes(peer, slot->op.kind) && rf_peer_responds(shard, peer)))) {
         return UINT64_MAX;
     }
-    if (!write && peer->storage == RF_STORAGE_BEHIND) {
+    if (write ? rf_table_is_unfilled(slot->table, node) : peer->storage == RF_STORAGE_BEHIND) {
         return SCORE_BEHIND;
     }
     return ((uint64_t)peer->mean_us + 1) * (1 + (uint64_t)peer->in_flight);
@@ -271,7 +272,7 @@ struct rf_replica *rf_peer_choose(struct rf_shard *shard, struct rf_slot *slot)
             continue;
         }
         const struct rf_peer *peer = rf_peer_of_replica(shard, replica);
-        uint64_t              score = score_of(shard, slot, peer);
+        uint64_t              score = score_of(shard, slot, replica->node, peer);
         if (replica->node == shard->config.node && rf_peer_takes(peer, slot->op.kind)) {
             if (score != SCORE_BEHIND) {
                 return replica;

@@ -330,7 +330,7 @@ static void recalled(struct rf_shard *shard, struct rf_slot *slot)
     for (uint32_t r = 0; r < slot->n; r++) {
         const struct rf_replica *replica = &slot->replicas[r];
         bool answered = replica->state == RF_REPLICA_OK && !rf_is_arriving(replica);
-        if (answered && update->first == 0) {
+        if (answered && update->first == 0 && !rf_table_is_unfilled(slot->table, replica->node)) {
             update->first = (uint8_t)(r + 1);
         }
         if (answered && replica->status == RF_STORE_SEEN) {

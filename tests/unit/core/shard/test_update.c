@@ -3,6 +3,7 @@
  * those that go wrong without one of the rules for siblings in core/shard/README.md. */
 #include "trio_util.h"
 
+#include "format/codec.h"
 #include "format/set.h"
 
 static int set_up(void **state)
@@ -197,6 +198,30 @@ static void writes_replace_what_they_have_seen(void **state)
     assert_string_equal("cd", letters(&put(bench, 1, "d", &both)->row));
     assert_all_hold(bench, "cd");
     assert_string_equal("cd", letters(&get(bench, 0)->row));
+}
+
+/* An owner that has missed the rows of a restore would report the wrong siblings, so it performs a write only if no other owner can.
+ * Each owner is unfilled in turn, since the first one on the ring performs writes with an idempotency key. */
+static void unfilled_owners_perform_last(void **state)
+{
+    struct bench   *bench = *state;
+    struct rf_blob *unfilled = bench->view->tables[0].unfilled = rf_blob_new(8);
+    for (uint8_t turn = 0; turn < 2 * NODES; turn++) {
+        uint32_t node = turn % NODES;
+        rf_store_le(unfilled->data, test_node_id(node), 8);
+        write_as(bench, node, "a", &nothing, turn < NODES ? 0 : turn);
+        const struct rf_reply *reply = only_reply(bench);
+        assert_int_equal(RF_OK, reply->rc);
+        assert_int_not_equal(node + 1, reply->dot.writer); /* the id of its store */
+    }
+    bench->view->tables[0].unfilled = rf_blob_new(8 * NODES);
+    rf_blob_drop(unfilled);
+    for (uint32_t node = 0; node < NODES; node++) {
+        rf_store_le(bench->view->tables[0].unfilled->data + 8 * node, test_node_id(node), 8);
+    }
+    write_as(bench, 0, "b", &nothing, 9);
+    assert_int_equal(RF_OK, only_reply(bench)->rc);
+    assert_int_equal(1, put(bench, 0, "c", &nothing)->dot.writer);
 }
 
 /* A client that saw only one of two siblings replaces only that one, although the owner that performs the write has
@@ -892,6 +917,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(writes_replace_what_they_have_seen),
         TEST(unseen_siblings_stay),
+        TEST(unfilled_owners_perform_last),
         TEST(values_of_a_lost_log_stay),
         TEST(deletes),
         TEST(blind_deletes_need_a_quorum),
