@@ -128,7 +128,8 @@ static void flush_of_concurrent_changes(struct rf_sim *sim, struct cast n)
     command_all(sim, RF_REPAIR_RESUME);
 }
 
-/* A and B have purged a delete. C loses the file with it, and still has the value in an older file. */
+/* A and B have purged a delete. C loses the file with it, and still has the value in an older file. In half of the runs, a client writes
+ * the key through C before C has rebuilt it. */
 static void old_value_after_a_loss(struct rf_sim *sim, struct cast n)
 {
     ask(sim, n.a, RF_CLIENT_PUT);
@@ -139,6 +140,10 @@ static void old_value_after_a_loss(struct rf_sim *sim, struct cast n)
     merge(sim, n.a);
     merge(sim, n.b);
     lose_file(sim, n.c);
+    if (sim->options.seed % 2 == 0) {
+        pass(sim, 2);
+        write_blindly(sim, n.c);
+    }
     pass(sim, REBUILD_S);
 }
 

@@ -4,6 +4,7 @@
  * A set names each write by the store that performed it, and claims to include all earlier ones of that store. So the
  * store takes a new id whenever it may lack some of them: at every start, after every loss that it notices, and after it
  * may have got ranges. */
+#include "format/set.h"
 #include "plugins/call/conflict.h"
 #include "storage/db_private.h"
 
@@ -88,6 +89,25 @@ static void store_set(struct rf_store *store, struct rf_store_table *table,
     }
 }
 
+/* Does the key have a value that a lost row may have deleted? The new set would carry it to the other owners, which may have purged
+ * that delete (rule 8 of siblings in core/shard/README.md). A former owner starts from an empty set. */
+static bool may_resurrect(const struct rf_store *store, const struct rf_store_table *table,
+                          const struct rf_store_op *op, const struct rf_lookup *row)
+{
+    struct rf_set set;
+    if (row->found != RF_FIND_CANNOT_SAY || op->as.update.as_former_owner ||
+        !rf_ok(rf_set_open(&row->search.best, &set))) {
+        return false;
+    }
+    for (uint32_t i = 0; i < set.n_values; i++) {
+        if (rf_tables_may_hide(&store->tables, table, &row->search,
+                               rf_set_value_at(&set, i).dot.hlc)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Makes the new set. */
 static void perform(struct rf_store *store, struct rf_store_table *table,
                     const struct rf_store_op *op, const struct rf_lookup *row,
@@ -136,6 +156,9 @@ struct rf_result rf_store_update(struct rf_store *store, struct rf_store_table *
     } else if (is_repeated(op, record, done)) {
         return_present(op, row, done);
         seq = record->search.seq;
+    } else if (may_resurrect(store, table, op, row)) {
+        store->cannot_say++;
+        done->status = RF_STORE_CANNOT_SAY;
     } else if (rf_store_is_full(store, op, &op->as.update.row, RF_APPLY_MERGE)) {
         done->status = RF_STORE_FULL;
     } else {

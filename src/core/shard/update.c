@@ -131,17 +131,20 @@ static enum rf_rc refusal(const struct rf_slot *slot)
     bool busy = false;
     bool ahead = false;
     bool off = false;
+    bool lost = false;
     for (uint32_t r = 0; r < slot->n; r++) {
         uint8_t status = slot->replicas[r].status;
         full = full || status == RF_STORE_FULL;
         busy = busy || status == RF_STORE_BUSY;
         ahead = ahead || status == RF_STORE_AHEAD;
         off = off || status == RF_STORE_PLUGIN_OFF;
+        lost = lost || status == RF_STORE_CANNOT_SAY;
     }
     return off     ? RF_PLUGIN_OFF
            : full  ? RF_DISK_RESERVE
            : ahead ? RF_CLOCK_OFFSET
            : busy  ? RF_OVERLOADED
+           : lost  ? RF_REPLICAS_REBUILDING
                    : RF_QUORUM_UNAVAILABLE;
 }
 
@@ -179,8 +182,8 @@ static void ask_next(struct rf_shard *shard, struct rf_slot *slot)
     rf_ask_update(shard, slot, owner);
 }
 
-/* After reads, all that are there may be asked; those that could not say what they have, too: they begin with an empty
- * set. One that has left the cluster meanwhile may never answer, and the outcome would be unknown. */
+/* After reads, all that are there may be asked; those that have lost rows, too: they refuse if their values may
+ * be outdated. One that has left the cluster meanwhile may never answer, and the outcome would be unknown. */
 static void reopen(struct rf_shard *shard, struct rf_slot *slot)
 {
     for (uint32_t r = 0; r < slot->n; r++) {

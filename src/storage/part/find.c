@@ -387,13 +387,10 @@ static uint64_t forgotten_hlc(const struct rf_tables *tables, const struct rf_st
     return table->traits->forgets && now_ms > ttl_ms ? rf_hlc_make(now_ms - ttl_ms, 0) : 0;
 }
 
-/* May a newer version, or a sibling, be in a block that cannot be read, or is lost? (D10) */
-static bool is_hidden(const struct rf_tables *tables, const struct rf_store_table *table,
-                      struct rf_search *search)
+bool rf_tables_may_hide(const struct rf_tables *tables, const struct rf_store_table *table,
+                        const struct rf_search *search, uint64_t hlc)
 {
     const struct rf_losses *losses = &rf_table_part(tables, table, search->token)->losses;
-    bool                    has_siblings = (search->best.flags & RF_ROW_SET) != 0;
-    uint64_t                hlc = has_siblings ? search->floor_hlc : search->best.version.hlc;
     uint64_t                forgotten = forgotten_hlc(tables, table);
     hlc = hlc < forgotten ? forgotten : hlc;
     if (search->unreadable && hlc <= search->unreadable_hlc) {
@@ -401,6 +398,15 @@ static bool is_hidden(const struct rf_tables *tables, const struct rf_store_tabl
     }
     return table->traits->replicated && /* else no other replica could answer instead */
            rf_losses_hide(losses, search->token, hlc);
+}
+
+/* May a newer version, or a sibling, be in a block that cannot be read, or is lost? (D10) */
+static bool is_hidden(const struct rf_tables *tables, const struct rf_store_table *table,
+                      const struct rf_search *search)
+{
+    bool has_siblings = (search->best.flags & RF_ROW_SET) != 0;
+    return rf_tables_may_hide(tables, table, search,
+                              has_siblings ? search->floor_hlc : search->best.version.hlc);
 }
 
 enum rf_find rf_tables_judge(struct rf_tables *tables, const struct rf_store_table *table,

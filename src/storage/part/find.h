@@ -94,6 +94,9 @@ enum rf_find rf_tables_judge(struct rf_tables *tables, const struct rf_store_tab
 /* Offers the block cache what the last look-up has read: before the next look-up, and before files are closed.
  * Thread: owner. */
 void rf_tables_offer_blocks(struct rf_tables *tables);
+/* After a look-up: may a version of its key at or above `hlc` be lost or unreadable? Thread: owner. */
+bool rf_tables_may_hide(const struct rf_tables *tables, const struct rf_store_table *table,
+                        const struct rf_search *search, uint64_t hlc);
 /* After a look-up: returns the highest version of its key, at or above `hlc`, that may be lost or unreadable; 0: none.
  * Thread: owner. */
 uint64_t rf_tables_lost_hlc(const struct rf_tables *tables, const struct rf_store_table *table,

@@ -374,6 +374,35 @@ static void a_repeated_write_may_be_lost(void **state)
     }
 }
 
+/* Rule 8: a store that has lost rows goes on performing writes, unless the key has a value from before the loss. It also gives no Paxos
+ * promise, which could make it the performer of a counter's write. */
+static void old_values_do_not_spread_from_a_loss(void **state)
+{
+    struct siblings *self = *state;
+    write_blind(store_of(self), "k", 11, NULL);
+    flush(store_of(self), 1000);
+    rf_db_close(self->base.db);
+    assert_true(rf_disk_flip_some(self->disk, ".sst", is_users));
+    open_store(self);
+    write_blind(store_of(self), "k", 20, "b");
+    write_blind(store_of(self), "k", 21, "c");
+
+    struct rf_row       old;
+    struct rf_set_write write = {.dot = {10, 7}, .value = rf_slice_str("a")};
+    assert_rc_ok(rf_set_write(&(struct rf_row){.key = rf_slice_str("k")}, &write, &old));
+    assert_int_equal(RF_STORE_STORED, apply_row(store_of(self), TEST_TABLE, &old, RF_APPLY_MERGE));
+    rf_blob_drop(old.blob);
+    struct rf_store_op op = update_op("k", 22, "d", NULL);
+    assert_int_equal(RF_STORE_CANNOT_SAY, submit_update(store_of(self), &op).status);
+
+    op = update_op("k", 23, "e", NULL);
+    struct rf_row row = op.as.update.row;
+    op.kind = RF_STORE_PREPARE;
+    op.as.paxos = (struct rf_paxos_op){
+        .row = row, .idem = {.hash = {1}, .ballot = {23, 1}, .until_ms = 5000, .now_ms = 1000}};
+    assert_int_equal(RF_STORE_CANNOT_SAY, submit_update(store_of(self), &op).status);
+}
+
 /* S34: the time to live of a value counts from its own version. Method: the clock of the second coordinator is 300 ms behind that of the
  * first one, so that the store gives its write a later stamp. */
 static void each_value_has_its_own_time_to_live(void **state)
@@ -710,6 +739,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_former_owner_gives_only_the_new_value, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_refused_write_leaves_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeated_write_may_be_lost, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(old_values_do_not_spread_from_a_loss, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_value_has_its_own_time_to_live, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_clock_that_is_behind_does_not_shorten_a_life, set_up,
                                         tear_down),

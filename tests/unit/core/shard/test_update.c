@@ -224,6 +224,17 @@ static void unfilled_owners_perform_last(void **state)
     assert_int_equal(1, put(bench, 0, "c", &nothing)->dot.writer);
 }
 
+/* The error names the cause if all owners have lost rows of the key. */
+static void owners_with_losses_refuse(void **state)
+{
+    struct bench *bench = *state;
+    bench->verdict = RF_STORE_CANNOT_SAY;
+    write_as(bench, 0, "a", &nothing, 0);
+    const struct rf_reply *reply = only_reply(bench);
+    assert_int_equal(RF_REPLICAS_REBUILDING, reply->rc);
+    assert_false(reply->outcome_unknown);
+}
+
 /* A client that saw only one of two siblings replaces only that one, although the owner that performs the write has
  * both, and the other one is older. */
 static void unseen_siblings_stay(void **state)
@@ -918,6 +929,7 @@ int main(void)
         TEST(writes_replace_what_they_have_seen),
         TEST(unseen_siblings_stay),
         TEST(unfilled_owners_perform_last),
+        TEST(owners_with_losses_refuse),
         TEST(values_of_a_lost_log_stay),
         TEST(deletes),
         TEST(blind_deletes_need_a_quorum),
