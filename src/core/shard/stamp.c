@@ -39,7 +39,9 @@ bool rf_shard_is_ahead(const struct rf_shard *shard, uint64_t hlc)
 
 bool rf_shard_is_too_old(const struct rf_shard *shard, const struct rf_table *table, uint64_t hlc)
 {
-    uint64_t clock_ms = rf_hlc_ms(shard->clock.last);
+    /* After clocks were ahead and have been corrected, the hybrid clock falls back only when this thread assigns its next version. */
+    uint64_t clock_ms =
+        rf_shard_is_ahead(shard, shard->clock.last) ? 0 : rf_hlc_ms(shard->clock.last);
     uint64_t now_ms = clock_ms > shard->now.wall_ms ? clock_ms : shard->now.wall_ms;
     int64_t  behind_ms = -shard->clock_verdict.ahead_ms;
     rf_assert(hlc != 0 && hlc < RF_HLC_END);

@@ -224,6 +224,19 @@ static void the_clock_does_not_go_back(void **state)
                      send_row(bench, RF_MSG_WRITE, RF_APPLY_MERGE, TABLE, GRACE_MS));
 }
 
+/* All clocks were far ahead, and have been corrected. A thread that has coordinated no write since then still has that time in its hybrid
+ * clock. It must accept current rows once the other nodes have confirmed the corrected time. */
+static void a_corrected_clock_counts(void **state)
+{
+    struct bench *bench = *state;
+    start(bench, rf_hlc_make(NOW_MS + 2 * GRACE_MS, 0));
+    assert_int_equal(RF_STORE_TOO_OLD, send_row(bench, RF_MSG_WRITE, RF_APPLY_MERGE, TABLE, 0));
+    confirm_time(bench);
+    assert_int_equal(RF_STORE_PROMISED, send_row(bench, RF_MSG_WRITE, RF_APPLY_MERGE, TABLE, 0));
+    assert_int_equal(RF_STORE_TOO_OLD,
+                     send_row(bench, RF_MSG_WRITE, RF_APPLY_MERGE, TABLE, GRACE_MS + 1));
+}
+
 /* L6: after the loss of its disk a node knows no former time. When its clock is behind, the time of the other members
  * decides. */
 static void a_clock_that_is_behind_does_not_count(void **state)
@@ -355,6 +368,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(old_stamps_are_made_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_old_stamp_may_have_been_shown, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_clock_does_not_go_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_corrected_clock_counts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_clock_that_is_behind_does_not_count, set_up, tear_down),
         cmocka_unit_test_setup_teardown(clients_learn_the_reason, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_timestamps_are_refused_at_once, set_up, tear_down),
